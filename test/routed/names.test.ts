@@ -17,7 +17,7 @@ const [db, app] = ['db0000000000', 'app000000000']
  * `isHeld`: the task has an address, but waits for its predecessor or a restart delay. `isAway`: the skein process on its node is
  * absent, although the container may still run.
  */
-type TaskShape = Partial<CatalogTask> & { slot?: number; hostname?: string; isHeld?: true }
+type TaskShape = Partial<CatalogTask> & { slot?: number; hostname?: string; isHeld?: true; octet?: number }
 
 /**
  * Resolves `name` for a task of the service `from`. `shapes` describes the tasks of `db`, where index N has the address
@@ -31,8 +31,8 @@ function query(name: string, from: string, shapes: readonly TaskShape[], service
     { id: app, name: 'shop_app', ...common, ...(service.stack && { hostname: 'db-#' }) },
   ]
   const tasks = shapes.map((shape, at): CatalogTask => {
-    const { slot = at + 1, hostname = `db-${slot}`, isHeld, ...rest } = shape
-    const routed = { addresses: { net: `10.1.0.${at + 1}` }, hostname, ...(isHeld && { isHeld }) }
+    const { slot = at + 1, hostname = `db-${slot}`, isHeld, octet = at + 1, ...rest } = shape
+    const routed = { addresses: { net: `10.1.0.${octet}` }, hostname, ...(isHeld && { isHeld }) }
     return {
       id: `${db}.${slot}.${at + 1}`,
       service: db,
@@ -56,6 +56,8 @@ function query(name: string, from: string, shapes: readonly TaskShape[], service
 }
 
 const [ready, starting, draining] = [{}, { state: 'starting' }, { state: 'draining' }] as const
+/** A stop-first successor that shares the first task's address. */
+const successor = { ...starting, slot: 1, octet: 1, isHeld: true } as const
 /** A canary whose share of the traffic is 0. */
 const withheld = { ...starting, isWithheld: true }
 /** A service that may scale to zero. Its connections must pass through the proxy, which wakes it. */
@@ -90,6 +92,9 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof query
     ['1.0.1.10.in-addr.arpa', app, [ready, { slot: 1 }]],
     `shop_db.1.${db}.1.1`,
   ],
+  ['a shared address is listed once', ['tasks.db', db, [ready, successor]], '1'],
+  ['it keeps its host name', ['1.0.1.10.in-addr.arpa', app, [ready, successor]], 'db-1'],
+  ['which is that of the running task', ['1.0.1.10.in-addr.arpa', app, [ready, { ...successor, hostname: 'new' }]], 'db-1'],
   ['a reverse lookup of an unused address is not forwarded', ['9.0.1.10.in-addr.arpa', app, [ready]], ''],
   ['a reverse lookup outside the subnet is forwarded', ['9.0.2.10.in-addr.arpa', app, [ready]], undefined],
   ['on an ordinary network, members find a starting slot', ['db-1', db, [starting], {}, false], `virtual ${db}.1.1`],

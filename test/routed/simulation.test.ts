@@ -1,6 +1,6 @@
 /**
  * A seeded simulation of address allocation on routed networks, where each task has its own IP address from a block that its node
- * owns. Nodes fall behind, are partitioned and are removed, while services scale and crash on subnets that are too small. Each
+ * owns. Nodes fall behind, are partitioned and are removed, while services scale, update and crash on small subnets. Each
  * node acts on the last routing plan and tasks that it has received. `BenchCluster` supplies the leader's real tables and
  * planners.
  */
@@ -11,7 +11,7 @@ import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import { isMeantToRun } from '../../lib/control/orchestrator/task-predicates.js'
 import { isInUse } from '../../lib/model/routed/allocate.js'
 import type { RoutedPlan } from '../../lib/model/routed/plan.js'
-import { isTerminal } from '../../lib/model/tasks/task.js'
+import { isTerminal, type Task } from '../../lib/model/tasks/task.js'
 import { formatIPv4, subnetOf, subnetsOverlap } from '../../lib/model/traffic/subnet.js'
 import { snapshotChunksAsync, tablesFromChunks } from '../../lib/protocol/store/snapshot.js'
 import { reportOf } from '../../lib/runtime/routed/report.js'
@@ -26,10 +26,13 @@ interface Host {
 
 class Simulation extends BenchCluster {
   readonly hosts = new Map<string, Host>()
-  /** The networks of the services s0, s1 and s2. */
+  /** The networks of the services s0, s1 and s2. Only s2 updates start-first. */
   readonly services = [['a'], ['a', 'b'], ['b']]
   /** How often a block has passed to another node. */
   handovers = 0
+  /** The handles of the tasks that have shared an address with a predecessor. */
+  readonly heirs = new Set<number>()
+  readonly #versions = [0, 0, 0]
   readonly #owners = new Map<string, string>()
   readonly #random: () => number
   #joined = 0
@@ -50,6 +53,7 @@ class Simulation extends BenchCluster {
       ...Array.from({ length: 5 }, () => () => this.sync(node, { stops: this.#random() < 0.7 })),
       () => this.scale(this.#pick([0, 1, 2]), this.#pick([0, 0, 1, 3, 12])),
       () => this.scale(this.#pick([0, 1]), 0),
+      () => this.#deploy(this.#pick([0, 1, 2])),
       () => this.nodeState(node, 'down'),
       // The task fails but its container keeps running, as happens when the Docker engine is unreachable.
       () => task && this.observe(task, 'failed'),
@@ -62,7 +66,9 @@ class Simulation extends BenchCluster {
   }
 
   scale(at: number, replicas: number): void {
-    this.update(`s${at}`.padEnd(12, '0'), { ...onNetwork(...this.services[at]!), replicas })
+    const task = { ...onNetwork(...this.services[at]!).task, command: [`v${this.#versions[at]}`] }
+    const update = { order: at === 2 ? 'start-first' : 'stop-first', parallelism: at + 1, onFailure: 'continue' } as const
+    this.update(`s${at}`.padEnd(12, '0'), { task, update, replicas })
   }
 
   /** Lets a node receive its plan and tasks, start containers and report. It stops unwanted containers only if `stops` is set. */
@@ -75,6 +81,7 @@ class Simulation extends BenchCluster {
     for (const handle of stops ? host.containers.keys() : [])
       if (!wanted.some((task) => task.handle === handle)) host.containers.delete(handle)
     for (const task of live) if (!isMeantToRun(task) && !host.containers.has(task.handle)) this.observe(task, 'shutdown')
+    for (const task of wanted) this.observe(task, 'ready')
     const running = () => [...host.containers.values()].flat()
     for (const task of wanted.filter(({ desired }) => desired === 'running')) {
       const addresses = Object.values(task.addresses!)
@@ -114,12 +121,32 @@ class Simulation extends BenchCluster {
         .filter(isInUse)
         .map(({ address }) => formatIPv4(address))
         .sort(),
-      ofTasks.sort(),
+      [...new Set(ofTasks)].sort(),
     )
+    this.#checkSharing()
     for (const { network, index, node } of this.tables.routedBlocks()) {
       if ((this.#owners.get(network + index) ?? node) !== node) this.handovers++
       this.#owners.set(network + index, node)
     }
+  }
+
+  /** Asserts that unfinished tasks share addresses exactly if they are in one stop-first slot on one node. */
+  #checkSharing(): void {
+    const live = [...this.tables.tasks()].filter(({ addresses, observed }) => addresses && !isTerminal(observed))
+    const placeOf = ({ service, slot, node }: Task): string => `${service}.${slot} on ${node}`
+    for (const [at, task] of live.entries())
+      for (const other of live.slice(0, at)) {
+        const shares = Object.entries(task.addresses!).some(([network, address]) => other.addresses![network] === address)
+        assert.equal(shares, placeOf(task) === placeOf(other) && !task.service.startsWith('s2'), placeOf(task))
+        if (!shares) continue
+        assert(task.desired !== 'running' || other.desired !== 'running', 'a task waits for an address that stays in use')
+        this.heirs.add(task.handle)
+      }
+  }
+
+  #deploy(at: number): void {
+    this.#versions[at]!++
+    this.scale(at, 3)
   }
 
   #replace(id: string): void {
@@ -138,7 +165,7 @@ class Simulation extends BenchCluster {
 }
 
 t.test('no two containers share an address, no route leads astray, and no address leaks', async (t) => {
-  let handovers = 0
+  let [handovers, heirs] = [0, 0]
   for (let seed = 1; seed <= Number(process.env.SKEIN_SIM_SEEDS ?? 10); seed++) {
     const simulation = new Simulation(seed)
     const { tables, hosts } = simulation
@@ -164,6 +191,8 @@ t.test('no two containers share an address, no route leads astray, and no addres
     }
     for (const task of tables.tasks()) assert.deepEqual(restored.task(task.handle)?.addresses, task.addresses)
     handovers += simulation.handovers
+    heirs += simulation.heirs.size
   }
+  t.ok(heirs >= 10, `${heirs} tasks took over an address`)
   t.ok(handovers >= 10, `blocks changed their node ${handovers} times`)
 })

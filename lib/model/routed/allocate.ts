@@ -20,7 +20,7 @@ export interface AddressBlock {
   readonly withdrawnAt?: number
 }
 
-/** An address that a task has or had. */
+/** An address that a task has or had. Its stop-first successors on the node share it. */
 export interface AddressLease {
   readonly network: string
   readonly node: string
@@ -28,7 +28,7 @@ export interface AddressLease {
   readonly address: number
   readonly service: string
   readonly slot: number
-  /** The log index at which the task ended. Absent while the address is in use. */
+  /** The log index at which its last task ended. Absent while the address is in use. */
   readonly releasedAt?: number
 }
 

@@ -3,12 +3,28 @@
  * so such a task always stops first.
  */
 
-import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../spec/service.js'
 import { claimsOfTask } from '../traffic/port.js'
-import type { UpdateOrder } from './rollout-policy.js'
+import type { UpdateOrder, UpdatePolicy } from './rollout-policy.js'
 
-export function updateOrderOf({ update }: ServiceSpec, { task }: ResolvedServiceSpec): UpdateOrder {
-  return task.selfFenceAfterMs === undefined ? (update?.order ?? defaultOrder(task)) : 'stop-first'
+export function updateOrderOf(spec: ServiceSpec, resolved: ResolvedServiceSpec): UpdateOrder {
+  return activeOrderOf({ spec }, resolved)
+}
+
+/** The order of the rollback that is under way, or else of updates. */
+export function activeOrderOf(
+  service: Pick<Service, 'spec' | 'rollout'>,
+  { task }: ResolvedServiceSpec,
+  usualOrder = defaultOrder(task),
+): UpdateOrder {
+  if (task.selfFenceAfterMs !== undefined) return 'stop-first'
+  return activeRollbackPolicy(service)?.order ?? service.spec.update?.order ?? usualOrder
+}
+
+/** Undefined unless a rollback is under way. */
+export function activeRollbackPolicy({ spec, rollout }: Pick<Service, 'spec' | 'rollout'>): UpdatePolicy | undefined {
+  if (rollout?.rollback === undefined || rollout.phase === 'rolled-back') return undefined
+  return rollout.rollback.policy ?? spec.rollback ?? {}
 }
 
 /**

@@ -48,6 +48,14 @@ t.test("an address, a host name and a reverse lookup work on the other host, whi
   t.match((await cluster.networks.get('net')).routing, { mtu: 1420, nodes: [{ name: 'h1', tasks: 2, port: 7947 }, { tasks: 2 }] })
 })
 
+t.test('the new container of a restarted service is reached at the old address', async (t) => {
+  const [caller, address, hostname] = [await addressOf(h1, 'web'), await addressOf(h2, 'web'), await h2.run('web', 'hostname')]
+  t.match(await skein('service restart web'), { code: 0 })
+  const successor = await h2.run('web', 'hostname')
+  t.not(successor, hostname)
+  t.equal(await h1.run('web', whoCommand(address)), `${successor} ${caller}`)
+})
+
 t.test("removing the last routed network cleans up the hosts, but keeps another cluster's firewall rules", async (t) => {
   await h1.sh('iptables -t raw -N SKEIN_NET_00000000; iptables -t raw -A PREROUTING -j SKEIN_NET_00000000')
   for (const name of ['web', 'far']) await cluster.services.remove(name, { wait: true })

@@ -7,12 +7,11 @@ import { testMonitorMs } from '../../../base/test-settings.js'
 import { healthDeadlineMs, reportedDeadlineMs } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
-import { defaultMonitorMs, lastGood } from '../../../model/tasks/rollout.js'
+import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import type { UpdateOrder, UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { defaultOrder } from '../../../model/tasks/update-order.js'
-import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
-import { hasHoldingSlotVolume } from '../../../protocol/store/resources/volume/slot-queries.js'
+import { activeOrderOf, activeRollbackPolicy } from '../../../model/tasks/update-order.js'
+import { effectiveOrderOf } from '../../../protocol/store/resources/service/update-order.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface RolloutPolicy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
@@ -35,37 +34,30 @@ const defaultInterruptedPart = 0.1
 export const placementMs = 200
 
 export function policyOf(view: StoreView, service: Service, spec: ResolvedServiceSpec): RolloutPolicy {
-  // If the image declares a VOLUME, default to stop-first, because a start-first successor would begin with an empty volume.
-  const hasImageData = mayHaveImageData(view, service, lastGood(service.kept)?.specVersion ?? 1)
-  const policy = policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)
-  // A slot has one database, which two tasks must not write at once.
-  return policy.order === 'start-first' && hasHoldingSlotVolume(view, service.id, spec)
-    ? { ...policy, order: 'stop-first' }
-    : policy
+  return policyOfSpec(service, spec, effectiveOrderOf(view, service, spec))
 }
 
 /** The rollback policy applies until a rollback has ended, and the update policy at all other times. */
 export function policyOfSpec(
-  { spec: inputSpec, rollout }: Pick<Service, 'spec' | 'rollout'>,
-  { task }: ResolvedServiceSpec,
-  usualOrder = defaultOrder(task),
+  service: Pick<Service, 'spec' | 'rollout'>,
+  spec: ResolvedServiceSpec,
+  order = activeOrderOf(service, spec),
 ): RolloutPolicy {
-  const { update = {} } = inputSpec
-  const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
-  const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? inputSpec.rollback ?? {})
+  const { update = {}, availability } = service.spec
+  const rollback = activeRollbackPolicy(service)
+  const own: UpdatePolicy = rollback ?? update
   const rows = specFields[rollback === undefined ? 'update' : 'rollback'].fields
   const explicitDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
     delayMs: own.delayMs ?? rows.delayMs.default,
-    // A self-fencing task must never run twice, so it always stops first.
-    order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? usualOrder) : 'stop-first',
+    order,
     onFailure: own.onFailure ?? rows.onFailure.default,
     monitorMs: own.monitorMs ?? update.monitorMs ?? testMonitorMs ?? defaultMonitorMs,
     maxFailureRatio: own.maxFailureRatio ?? rows.maxFailureRatio.default,
-    progressDeadlineMs: explicitDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
+    progressDeadlineMs: explicitDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(spec.task.health)),
     isDeadlineExplicit: explicitDeadlineMs !== undefined,
-    minRunning: inputSpec.availability?.minRunning ?? 0,
+    minRunning: availability?.minRunning ?? 0,
   }
 }
 

@@ -18,11 +18,12 @@ import {
 } from '../../../../model/routed/allocate.js'
 import { routedLevel } from '../../../../model/routed/network.js'
 import type { RoutedNode } from '../../../../model/routed/plan.js'
-import type { Task } from '../../../../model/tasks/task.js'
+import { isTerminal, type Task } from '../../../../model/tasks/task.js'
 import type { RoutedNetwork } from '../../../../model/traffic/network.js'
 import { formatIPv4, subnetOf } from '../../../../model/traffic/subnet.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { effectiveOrderOf } from '../service/update-order.js'
 import { addressSpaceOf, routedNetworksOf, unconfirmedNodes } from './queries.js'
 import { blockKey, leaseKey, routedReport } from './rows.js'
 import { brokenTunnelsOf } from './tunnels.js'
@@ -53,7 +54,9 @@ export const routedOps = {
 /** False if the node lacks an address on one of the task's routed networks. */
 export function canClaimAddresses({ tables }: StoreDraft, task: Task, node: string): boolean {
   return networksOfTask(tables, task).every(
-    (network) => allocateAddress(addressSpaceOf(tables, network), node, task) !== undefined,
+    (network) =>
+      inheritedAddress(tables, task, node, network) !== undefined ||
+      allocateAddress(addressSpaceOf(tables, network), node, task) !== undefined,
   )
 }
 
@@ -62,27 +65,21 @@ export function claimAddresses(draft: StoreDraft, task: Task, node: string): Tas
   const networks = networksOfTask(draft.tables, task)
   if (networks.length === 0) return task
   const addresses: Record<string, string> = {}
-  for (const network of networks) {
-    const allocation = allocateAddress(addressSpaceOf(draft.tables, network), node, task)
-    assert(allocation !== undefined, 'an address is claimed only where one is free')
-    const { address, newBlock } = allocation
-    if (newBlock !== undefined) grant(draft, { network: network.id, subnet: network.routedSubnet, index: newBlock, node })
-    const record = { network: network.id, node, address, service: task.service, slot: task.slot }
-    draft.write({ kind: 'routedAddress', key: leaseKey(record), record })
-    addresses[network.id] = formatIPv4(address)
-    withdrawEmptyBlocks(draft, network)
-  }
+  for (const network of networks)
+    addresses[network.id] = inheritedAddress(draft.tables, task, node, network) ?? leaseAddress(draft, task, node, network)
   return { ...task, addresses }
 }
 
 /**
- * Call once, when the task ends. Its container may outlive it, but only the same node can get the address again, and that node
- * starts no container until the address is free.
+ * Call once, after the task's end or deletion was written. Its container may outlive it, but only the same node can get the
+ * address again, and that node starts no container until the address is free.
  */
-export function releaseAddresses(draft: StoreDraft, { node = '', service, slot, addresses = {} }: Task): void {
+export function releaseAddresses(draft: StoreDraft, task: Task): void {
+  const { node = '', service, slot, addresses = {} } = task
+  const others = liveTasksInSlot(draft.tables, task, node)
   for (const [id, address] of Object.entries(addresses)) {
     const network = draft.tables.routedNetwork(id)
-    if (network === undefined) continue
+    if (network === undefined || others.some((other) => other.addresses?.[id] === address)) continue
     const record = { network: id, node, address: subnetOf(`${address}/32`).first, service, slot, releasedAt: draft.version }
     draft.write({ kind: 'routedAddress', key: leaseKey(record), record })
     withdrawEmptyBlocks(draft, network)
@@ -109,6 +106,36 @@ export function withdrawNode(draft: StoreDraft, node: string): void {
  */
 export function freezeBlocks(draft: StoreDraft): void {
   for (const record of draft.tables.routedNodes()) writeNode(draft, { ...record, recoveredAt: draft.version })
+}
+
+/**
+ * A stop-first successor is assigned before its predecessor has ended. On the same node they share the address, because clustered
+ * servers remember each other by it. The node starts the successor only once the older container has exited.
+ */
+function inheritedAddress(tables: StoreDraft['tables'], task: Task, node: string, { id }: RoutedNetwork): string | undefined {
+  const holders = liveTasksInSlot(tables, task, node).filter(({ addresses }) => addresses?.[id] !== undefined)
+  const incumbent = holders.find(({ desired }) => desired === 'running')
+  if (holders.length === 0 || (incumbent !== undefined && task.desired === 'running')) return undefined
+  const service = tables.service(task.service)
+  const spec = service && tables.spec(service.id, service.specVersion)
+  // With start-first, even a task that waits may later run beside a canary, or beside a task that drains its connections.
+  if (service === undefined || spec === undefined || effectiveOrderOf(tables, service, spec) === 'start-first') return undefined
+  return (incumbent ?? holders.at(-1))?.addresses?.[id]
+}
+
+function liveTasksInSlot(tables: StoreDraft['tables'], { service, slot }: Task, node: string): readonly Task[] {
+  return [...tables.tasksOfSlot(service, slot)].filter((task) => task.node === node && !isTerminal(task.observed))
+}
+
+function leaseAddress(draft: StoreDraft, task: Task, node: string, network: RoutedNetwork): string {
+  const allocation = allocateAddress(addressSpaceOf(draft.tables, network), node, task)
+  assert(allocation !== undefined, 'an address is claimed only where one is free')
+  const { address, newBlock } = allocation
+  if (newBlock !== undefined) grant(draft, { network: network.id, subnet: network.routedSubnet, index: newBlock, node })
+  const record = { network: network.id, node, address, service: task.service, slot: task.slot }
+  draft.write({ kind: 'routedAddress', key: leaseKey(record), record })
+  withdrawEmptyBlocks(draft, network)
+  return formatIPv4(address)
 }
 
 function networksOfTask(tables: StoreDraft['tables'], { service, specVersion }: Task): readonly RoutedNetwork[] {

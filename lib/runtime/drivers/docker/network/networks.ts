@@ -75,8 +75,8 @@ export class BridgeNetworks {
   }
 
   /**
-   * Waits until no running container has one of the task's routed addresses, then connects its routes. An earlier container may
-   * outlive its task, for example if the engine was unreachable.
+   * Waits until no running container has one of the task's routed addresses, then connects its routes. A predecessor may
+   * hang in its stop, and a container may outlive its task if the engine was unreachable.
    */
   async beforeStart(task: NetworkUser, signal: AbortSignal): Promise<void> {
     for (const { routed } of networksOf(task))

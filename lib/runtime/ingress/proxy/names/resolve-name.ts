@@ -120,10 +120,11 @@ function resolveReverse(name: string, { networks }: DnsClient): DnsRecords | und
   const address = name.slice(0, -reverseSuffix.length).split('.').reverse().join('.')
   const range = parseSubnet(`${address}/32`)
   const names = range && networks.find(({ routed }) => routed && subnetsOverlap(routed.subnet, range))?.routed
-  return names && { addresses: [], pointer: names.nameAt(address), ttlSeconds: ttlSeconds.task }
+  const [task] = preferredTasks(names?.tasksAt(address) ?? [])
+  return names && { addresses: [], pointer: task && names.nameOf(task), ttlSeconds: ttlSeconds.task }
 }
 
-/** Of the tasks that share a name, the ready ones win, then those that start, then those that stop, and last those that wait. */
+/** Of the tasks that share a name or address, the ready ones win, then those that start, then those that stop or wait. */
 function preferredTasks(tasks: readonly CatalogTask[]): readonly CatalogTask[] {
   const groups = [isReady, isStarting, ({ state }: CatalogTask) => state === 'draining'].map((test) => tasks.filter(test))
   return groups.find(({ length }) => length > 0) ?? tasks

@@ -14,7 +14,8 @@ export class RoutedNames {
   readonly subnet: Subnet
   readonly #network: string
   readonly #byName = new Map<string, CatalogTask[]>()
-  readonly #byAddress = new Map<string, { readonly task: CatalogTask; readonly taskName: string }>()
+  readonly #byAddress = new Map<string, CatalogTask[]>()
+  readonly #taskNames = new Map<CatalogTask, string>()
   readonly #serviceNames: ReadonlyMap<string, unknown>
 
   /** @param services Those on the network. */
@@ -35,10 +36,11 @@ export class RoutedNames {
         const address = this.addressOf(task)
         if (address === undefined || task.routed === undefined) continue
         const taskName = `${service.name}.${parseTaskId(task.id)?.slot}.${task.id}`.toLowerCase()
-        this.#byAddress.set(address, { task, taskName })
+        this.#taskNames.set(task, taskName)
+        add(this.#byAddress, address, task)
         for (const name of new Set([task.routed.hostname, taskName])) {
-          this.#add(name, task)
-          this.#add(`${name}.${domain}`, task)
+          add(this.#byName, name, task)
+          add(this.#byName, `${name}.${domain}`, task)
         }
       }
     }
@@ -57,19 +59,23 @@ export class RoutedNames {
     return this.#byName.get(name) ?? []
   }
 
-  /** A name that resolves to this address and no other, because servers confirm a reverse lookup that way. */
-  nameAt(address: string): string | undefined {
-    const { task, taskName } = this.#byAddress.get(address) ?? {}
-    const hostname = task?.routed?.hostname ?? ''
-    const isUnique = this.tasksNamed(hostname).length === 1 && !this.isServiceName(hostname)
-    return isUnique && isDnsName(hostname) ? hostname : taskName
+  /** A task shares its address with a stop-first successor. */
+  tasksAt(address: string): readonly CatalogTask[] {
+    return this.#byAddress.get(address) ?? []
   }
 
-  #add(name: string, task: CatalogTask): void {
-    const tasks = this.#byName.get(name)
-    if (tasks === undefined) this.#byName.set(name, [task])
-    else tasks.push(task)
+  /** A name that resolves to the task's address and no other, because servers confirm a reverse lookup that way. */
+  nameOf(task: CatalogTask): string | undefined {
+    const hostname = task.routed?.hostname ?? ''
+    const isUnique = this.tasksNamed(hostname).every((other) => this.addressOf(other) === this.addressOf(task))
+    return isUnique && !this.isServiceName(hostname) && isDnsName(hostname) ? hostname : this.#taskNames.get(task)
   }
+}
+
+function add(index: Map<string, CatalogTask[]>, key: string, task: CatalogTask): void {
+  const tasks = index.get(key)
+  if (tasks === undefined) index.set(key, [task])
+  else tasks.push(task)
 }
 
 function isDnsName(name: string): boolean {
