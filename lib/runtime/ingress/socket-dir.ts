@@ -3,7 +3,7 @@
  * that the next peer can reconnect to it. The directory's mode decides who may control the proxies. Linux only.
  */
 import { once } from 'node:events'
-import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync } from 'node:fs'
+import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { createServer, type Server, Socket } from 'node:net'
 import { join } from 'node:path'
 
@@ -18,7 +18,8 @@ export class SocketDir {
   static make(peerDir: string): SocketDir {
     const path = join(peerDir, 'proxy')
     if (!existsSync(path)) mkdirSync(path, { mode: 0o700 })
-    chmodSync(path, 0o700)
+    // This runs at each start of a container, and on a hung disk a synchronous write would freeze the peer.
+    if ((statSync(path).mode & 0o777) !== 0o700) chmodSync(path, 0o700)
     return new SocketDir(path)
   }
 

@@ -4,10 +4,13 @@
  * file with `removeGuarded`. The Docker engine is a mock on a Unix socket.
  */
 import { once } from 'node:events'
+import fs from 'node:fs/promises'
 import { createServer } from 'node:http'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { ContainerGuard, removeGuarded } from '../../../lib/runtime/drivers/docker/container-guard.js'
 import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
 import { PausedContainers } from '../../../lib/runtime/drivers/docker/pauses.js'
@@ -43,4 +46,25 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
   t.same([...new Set(requests.splice(0))], ['POST db/unpause'], 'by the helper')
   t.same(await removeGuarded(dir), [])
   t.same(requests, ['POST db/unpause'], 'by skein fence')
+})
+
+t.test('a pause waits for a hung disk without blocking the peer, and an unpause cancels it', async (t) => {
+  const [dir, { writeFile }, repaired] = [t.testdir(), fs, deferred()]
+  fs.writeFile = (...args) => repaired.promise.then(() => writeFile(...args))
+  syncBuiltinESMExports()
+  t.teardown(() => {
+    fs.writeFile = writeFile
+    syncBuiltinESMExports()
+  })
+  const requests: string[] = []
+  const engine = { call: async (_: string, path: string) => requests.push(path) } as never
+  const guard = new ContainerGuard(`${dir}/socket`, dir)
+  const pauses = new PausedContainers(guard)
+  const paused = pauses.set(engine, 'db', true)
+  await pauses.set(engine, 'db', false)
+  repaired.resolve()
+  await paused
+  await guard.close()
+  t.same(requests, ['/containers/db/unpause'])
+  t.same(JSON.parse(await fs.readFile(`${dir}/guarded.json`, 'utf8')).tasks, [])
 })

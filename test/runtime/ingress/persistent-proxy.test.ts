@@ -4,7 +4,8 @@
  */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync } from 'node:fs'
+import fs, { mkdirSync, readFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -61,6 +62,18 @@ await t.test('the proxy loads no file after its start, because an upgrade may ha
     [...files].filter((file) => /\bimport\((?!'node:)/.test(readFileSync(file, 'utf8'))),
     [],
   )
+})
+
+t.test('the socket directory is written to only if its mode is wrong', onLinux, async (t) => {
+  const path = t.testdir({ proxy: {} })
+  fs.chmodSync(join(path, 'proxy'), 0o755)
+  const chmods = t.capture(fs, 'chmodSync', fs.chmodSync)
+  syncBuiltinESMExports()
+  SocketDir.prepare(path)
+  SocketDir.prepare(path)
+  chmods.restore()
+  syncBuiltinESMExports()
+  t.same(chmods.args(), [[join(path, 'proxy'), 0o700]])
 })
 
 /** Both ends of a control socket, in a directory whose path is too long for a socket. */

@@ -8,10 +8,10 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
-import { readFile, rm } from 'node:fs/promises'
+import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
+import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 
 /** What the helper removes for one task. */
@@ -94,6 +94,8 @@ export class ContainerGuard {
   readonly #dir: string | undefined
   readonly #tasks = new Map<string, GuardedResources>()
   readonly #silenceMs: number
+  readonly #serially = limitConcurrency(1)
+  #isSaving = false
   #helper: ChildProcess | undefined
 
   /**
@@ -107,41 +109,49 @@ export class ContainerGuard {
     this.#dir = dir
   }
 
-  watch(task: string, guarded: GuardedResources): void {
+  /** Resolves once the container is listed in the file. Start or pause it only then. */
+  async watch(task: string, guarded: GuardedResources): Promise<void> {
     this.#tasks.set(task, guarded)
     if (this.#helper === undefined) this.#spawn()
     else this.#send(task, guarded)
-    this.#save()
+    await this.#save()
   }
 
   forget(task: string): void {
     if (!this.#tasks.delete(task)) return
     this.#send(task, null)
-    this.#save()
+    void this.#save()
   }
 
   /** Resolves when the helper has removed what is still guarded. */
   async close(): Promise<void> {
     this.#tasks.clear()
     const helper = this.#helper
-    if (helper === undefined) return
-    helper.ref()
-    helper.stdin?.end()
-    await once(helper, 'exit')
+    helper?.ref()
+    helper?.stdin?.end()
+    await Promise.all([helper && once(helper, 'exit'), this.#serially(async () => undefined)])
   }
 
-  /** Synchronous, so that a container is listed before it starts. A power cut needs no list, because it ends the containers. */
-  #save(): void {
-    if (this.#dir === undefined) return
-    const file = join(this.#dir, fileName)
+  /**
+   * Never rejects. On a hung disk a synchronous write would freeze the peer, which then could not stop its self-fencing tasks. The
+   * file is not synced, because a power cut ends the containers.
+   */
+  async #save(): Promise<void> {
+    const dir = this.#dir
+    if (dir === undefined) return
+    const file = join(dir, fileName)
     const listed: GuardFile = { socket: this.#socket, tasks: [...this.#tasks.values()] }
-    try {
-      mkdirSync(this.#dir, { recursive: true, mode: 0o700 })
-      writeFileSync(`${file}.new`, JSON.stringify(listed))
-      renameSync(`${file}.new`, file)
-    } catch {
-      // A disk that refuses this also refuses the task's state, and the peer stops its tasks.
-    }
+    await this.#serially(async () => {
+      this.#isSaving = true
+      try {
+        await mkdir(dir, { recursive: true, mode: 0o700 })
+        await writeFile(`${file}.new`, JSON.stringify(listed))
+        await rename(`${file}.new`, file)
+      } catch {
+        // A disk that refuses this also refuses the task's state, and the peer stops its tasks.
+      }
+      this.#isSaving = false
+    })
   }
 
   #spawn(): void {
@@ -151,7 +161,9 @@ export class ContainerGuard {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
     })
-    const beat = (): unknown => [...this.#tasks.values()].some(({ isPaused }) => isPaused) && this.#send('', null)
+    // A write that hangs stops the heartbeats, so that no container stays paused while the next pause waits for the disk.
+    const beat = (): unknown =>
+      !this.#isSaving && [...this.#tasks.values()].some(({ isPaused }) => isPaused) && this.#send('', null)
     const beats = setInterval(beat, this.#silenceMs / 10).unref()
     const gone = (_cause: unknown, signal?: string | null): void => {
       clearInterval(beats)

@@ -262,7 +262,7 @@ export class DockerDriver {
         this.#tasks.add(task.id)
         // A self-fencing task must never run twice, so its container must not outlive the peer.
         if (task.spec.selfFenceAfterMs !== undefined)
-          this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
+          await this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
         this.#files.adopt(task.id, found)
         this.retained.adopt(task, await this.#rejoin(task, found))
         const unit = this.#unit(task, { ...this.retained.sourceOf(task), id: found.Id }, imageHealth)
@@ -380,7 +380,7 @@ export class DockerDriver {
     // never run twice), and of a task with an attached caller.
     if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
       const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
-      this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files?.dir })
+      await this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files?.dir })
     }
     for (const network of networks.slice(1))
       await this.#engine.call('POST', `/networks/${network.id}/connect`, {

@@ -11,7 +11,8 @@ const rememberedMs = 3_600_000
 export class PausedContainers {
   /** When each container's last pause ended. Infinity while it lasts. */
   readonly #endedAtMs = new Map<string, number>()
-
+  /** The containers whose pause waits for the guard's write. An unpause cancels it. */
+  readonly #pending = new Set<string>()
   readonly #guard: ContainerGuard
 
   constructor(guard: ContainerGuard) {
@@ -24,8 +25,13 @@ export class PausedContainers {
    */
   async set(engine: Engine, container: string, isPaused: boolean): Promise<void> {
     for (const id of this.#endedAtMs.keys()) if (!this.wasWithin(id, rememberedMs)) this.#endedAtMs.delete(id)
-    if (isPaused) this.#endedAtMs.set(container, Number.POSITIVE_INFINITY)
-    if (isPaused) this.#guard.watch(`pause ${container}`, { container, networks: [], dir: undefined, isPaused })
+    if (isPaused) {
+      this.#pending.add(container)
+      await this.#guard.watch(`pause ${container}`, { container, networks: [], dir: undefined, isPaused })
+      if (!this.#pending.has(container)) return
+      this.#endedAtMs.set(container, Number.POSITIVE_INFINITY)
+    }
+    this.#pending.delete(container)
     try {
       await engine.call('POST', `/containers/${container}/${isPaused ? 'pause' : 'unpause'}`)
     } finally {
