@@ -95,6 +95,25 @@ for (const [role, drain] of [
     t.match(await client.nodes.get(node.name), { state: 'ready', availability: 'active' })
   })
 
+await t.test('a manager that is stopping on a hung disk does not count towards the quorum', async (t) => {
+  const { client, managers } = await startCluster(t)
+  const [node, other] = managers.filter(({ peer }) => !peer.leading) as [TestNode, TestNode]
+  await client.services.create({ name: 'web', task, mode: { replicas: 3 } }, { wait: true })
+  const repair = hang(t, node)
+  await pass(30_000)
+  const stopped = node.peer.stop()
+  for (let second = 0; second < 30; second++) {
+    await pass(1_000)
+    t.match(await client.doctor({ node: other.name }), { safe: false })
+    t.match((await client.problems()).items, [{ severity: 'critical', remedy: /dmesg/ }])
+    t.equal(other.peer.status().quorum.mayLose, 0)
+    await t.rejects(client.nodes.demote(other.name), /would lose the quorum/)
+  }
+  t.match((await client.problems()).items, [{ title: `Manager ${node.name} is down`, detail: /its disk took no writes/ }])
+  repair()
+  await stopped
+})
+
 await t.test("a client's watch leaves a follower whose disk hangs", async (t) => {
   const { client, managers } = await startCluster(t)
   const follower = managers.find(({ peer }) => !peer.leading) as TestNode

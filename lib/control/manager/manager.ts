@@ -8,7 +8,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { levelOf } from '../../model/level.js'
 import type { NodeRole } from '../../model/nodes/node.js'
-import { isStalled } from '../../model/nodes/stalled-disk.js'
+import { isStalled, wasLastStalled } from '../../model/nodes/stalled-disk.js'
 import type { ManagerAddress, SessionApi } from '../../protocol/contract/peers/session.js'
 import type { Status } from '../../protocol/contract/status.js'
 import { type Identity, openSecret, sealSecret } from '../../protocol/security/index.js'
@@ -410,7 +410,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
 
   #quorumView(): QuorumGuardView {
     const { node: leader, votersWanted } = this.#options
-    const working = [...this.#reachable()].filter((id) => !isStalled(this.#options.load(this.voters([id])[0] ?? '')))
+    const canWrite = (node = ''): boolean => !wasLastStalled(this.store.view().node(node), this.#options.load(node))
+    const working = [...this.#reachable()].filter((id) => canWrite(this.voters([id])[0]))
     return { leader, conf: this.raft.status().conf, reachable: new Set(working), votersWanted }
   }
 

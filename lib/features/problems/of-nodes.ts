@@ -31,7 +31,7 @@ import {
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
-import { describeDiskError, isStalled, stalledDiskRemedy } from '../../model/nodes/stalled-disk.js'
+import { describeDiskError, isStalled, stalledDiskRemedy, wasLastStalled } from '../../model/nodes/stalled-disk.js'
 import { ifLagging } from './of-overload.js'
 
 /** A new leader needs a moment to hear from every node. */
@@ -79,13 +79,21 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
       sinceMs: stateAtMs,
       isOnlyCause: isRetired(node),
     }
-  const { voters, reachable } = context.quorum
+  const { voters } = context.quorum
+  const wasStalled = wasLastStalled(node, context.load(id))
+  // A manager that stops on a stalled disk responds for a while, but cannot commit.
+  const isStalledVoter = wasStalled && !isSilent && context.voterIds?.includes(node.raftId ?? 0) === true
+  const reachable = context.quorum.reachable - Number(isStalledVoter)
   const isQuorumAtRisk =
     isManager && context.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnreported
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
   const diskError = context.diskError?.(id)
   const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
+  const remedy =
+    state === 'down'
+      ? `${bringBack}; if the host is permanently lost, run skein node rm ${name}`
+      : `check the peer, the host and the network of ${name}`
   return {
     ...common,
     ...(isQuorumAtRisk && { severity: 'critical' }),
@@ -96,13 +104,11 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
         : diskError
           ? describeDiskError(diskError)
           : hasRecord && nodeText(node),
+      wasStalled && 'its disk took no writes when it last reported',
       !hasRecord && context.leaderlessSinceMs !== undefined && 'it may still respond to the other managers',
       isQuorumAtRisk && 'the loss of one more manager stops all changes',
     ),
-    remedy:
-      state === 'down'
-        ? `${bringBack}; if the host is permanently lost, run skein node rm ${name}`
-        : `check the peer, the host and the network of ${name}`,
+    remedy: wasStalled && !isShutDown ? `${stalledDiskRemedy}; then ${remedy}` : remedy,
     ...(diskError && {
       remedy: `free disk space on ${name} or repair its disk, and then start its peer; its data is still there`,
     }),

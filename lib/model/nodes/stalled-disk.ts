@@ -10,6 +10,14 @@ export function isStalled(load: { readonly writeAgeMs?: number } | undefined): b
   return (load?.writeAgeMs ?? 0) >= stalledAfterMs
 }
 
+/** Falls back to the node's record if it has no recent report, as happens while its peer stops. */
+export function wasLastStalled(
+  node: { readonly isStalled?: true } | undefined,
+  load: { readonly writeAgeMs?: number } | undefined,
+): boolean {
+  return load === undefined ? node?.isStalled === true : isStalled(load)
+}
+
 export function describeStall(names: readonly string[]): string {
   return names.length === 1 ? `the disk of ${names[0]} takes no writes` : `the disks of ${listOf(names)} take no writes`
 }

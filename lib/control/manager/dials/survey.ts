@@ -19,7 +19,7 @@ import {
   type NodePair,
 } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
+import { describeStall, wasLastStalled } from '../../../model/nodes/stalled-disk.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { MethodParams, MethodResult, UnaryMethod } from '../../../protocol/contract/control.js'
@@ -132,7 +132,7 @@ export class DialSurvey {
 
   /** The voters that can commit. One with a stalled disk still answers heartbeats. */
   #working(): readonly string[] {
-    return this.#deps.responsive().filter((id) => !isStalled(this.#deps.load(id)))
+    return this.#deps.responsive().filter((id) => !wasLastStalled(this.#deps.store.view().node(id), this.#deps.load(id)))
   }
 
   /** The pairs of voters that cannot reach each other, if they would break the quorum once `node` has lost its vote. */

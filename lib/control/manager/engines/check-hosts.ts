@@ -8,6 +8,7 @@ import { hostReasonOf } from '../../../model/legacy-text/host.js'
 import { levelOf } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { type HostProblem, uncheckedHost } from '../../../model/nodes/host-problem.js'
+import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
 import { describeHostReason } from '../../../model/reasons/host.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { HostReport } from '../../../protocol/contract/nodes.js'
@@ -20,7 +21,7 @@ const shareOfDeadline = 0.8
 const recordMs = 1_000
 
 export async function checkHosts(
-  { store, engines }: ControlDeps,
+  { store, engines, load }: ControlDeps,
   ref: string | undefined,
   head: CallHead,
 ): Promise<readonly HostReport[]> {
@@ -31,6 +32,8 @@ export async function checkHosts(
   nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   const reports = await Promise.all(
     nodes.map(async ({ id, name, description }) => {
+      // The check starts containers, so it would wait for that disk until the deadline.
+      if (isStalled(load(id))) return { node: id, nodeName: name, problems: uncheckedHost(describeStall([name]), 'repair it') }
       const problems = await engines
         .call(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
         .catch((error: unknown) => {

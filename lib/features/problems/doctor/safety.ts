@@ -52,13 +52,15 @@ export function findSafety(unsorted: DoctorContext): readonly Finding[] {
 function findQuorum(context: DoctorContext): Finding {
   const { status, nodes, isStale, next } = context
   const { voters } = status.quorum
-  const reachable = Math.max(0, status.quorum.reachable - stalledVoters(context).length)
+  const isLed = !status.stale && !isStale
+  // A stopping manager is recorded as down, but responds until its tasks have ended. Another stop must not rely on it.
+  const down = isLed && !context.isHealthCheck ? nodes.filter((node) => isVoter(node) && node.state === 'down') : []
+  const reachable = Math.max(0, Math.min(status.quorum.reachable, voters - down.length) - stalledVoters(context).length)
   const needed = Math.floor(voters / 2) + 1
   const stopping = nodes.find(({ id }) => id === next)
-  const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
   const losesVoter =
-    !context.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down' && !isStalled(stopping.load)))
-  const isLed = !status.stale && !isStale
+    !context.isHealthCheck &&
+    (stopping === undefined || (isVoter(stopping) && stopping.state !== 'down' && !isStalled(stopping.load)))
   if (!isLed || reachable - Number(losesVoter) < needed)
     return findingOf('quorum', '', [
       {
@@ -72,9 +74,13 @@ function findQuorum(context: DoctorContext): Finding {
   return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
+function isVoter({ raft }: Node): boolean {
+  return raft === 'leader' || raft === 'voter'
+}
+
 /** The voters that respond, but cannot commit. */
 function stalledVoters({ nodes }: DoctorContext): readonly Node[] {
-  return nodes.filter(({ raft, state, load }) => (raft === 'leader' || raft === 'voter') && state === 'ready' && isStalled(load))
+  return nodes.filter((node) => isVoter(node) && node.state === 'ready' && isStalled(node.load))
 }
 
 function quorumRemedy(context: DoctorContext, isLed: boolean): string {
