@@ -4,7 +4,6 @@
  * the tasks if the peer dies.
  */
 import { randomUUID } from 'node:crypto'
-import { mkdirSync, writeFileSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -147,6 +146,7 @@ class ProcessDriver implements RuntimeDriver {
     const wipe = (): void => {
       for (const data of secrets.values()) data.fill(0)
     }
+    let recorded = Promise.resolve()
     return new ProcessUnit(command, { ...command.env, ...this.#dirsOf(task), [markVariable]: this.#mark }, log, {
       trees: this.#trees,
       preparePipes: async () => {
@@ -175,13 +175,15 @@ class ProcessDriver implements RuntimeDriver {
       spawned: (group) => {
         this.#guardian.watch(group)
         this.#running.add(task.id)
-        if (dir !== undefined) recordProcess(dir, group)
+        if (dir !== undefined) recorded = recordProcess(dir, group)
+        return recorded
       },
       ended: async (group) => {
         this.#running.delete(task.id)
         const swept = this.#sweep()
         try {
           await this.#files.remove(id)
+          await recorded
           if (dir !== undefined) await rm(join(dir, recordFile), { force: true })
         } finally {
           await swept
@@ -305,12 +307,15 @@ function mayRun(owner: string): boolean {
   return startedAt !== '' && startTimeOf(Number(pid)) === startedAt && isRunning(Number(pid))
 }
 
-/** Best effort: without the record, the mark in the environment still finds the process. */
-function recordProcess(dir: string, pid: number): void {
+/**
+ * Best effort: without the record, the mark in the environment still finds the process. A synchronous write would freeze the peer
+ * on a hung disk, and so defeat self-fencing.
+ */
+async function recordProcess(dir: string, pid: number): Promise<void> {
   const record: ProcessRecord = { pid, startedAt: startTimeOf(pid) }
   try {
-    mkdirSync(dir, { recursive: true, mode: privateMode })
-    writeFileSync(join(dir, recordFile), JSON.stringify(record), { mode: 0o600 })
+    await mkdir(dir, { recursive: true, mode: privateMode })
+    await writeFile(join(dir, recordFile), JSON.stringify(record), { mode: 0o600 })
   } catch {
     // A full disk must not keep a task from running.
   }

@@ -35,8 +35,8 @@ export interface UnitHost {
   beforeSpawn(): void
   /** Called if no process was spawned. Removes the files and zeroes the secrets, because the unit may be kept much longer. */
   notSpawned(): Promise<void>
-  /** Called synchronously as soon as the group id is known. */
-  spawned(group: number): void
+  /** Called synchronously as soon as the group id is known. Resolves once that is written down, and never rejects. */
+  spawned(group: number): Promise<void>
   /** Called when the group is empty. Unregisters it and kills any process that left it. */
   ended(group: number): Promise<void>
   /** Called when the log is closed. */
@@ -68,6 +68,7 @@ export class ProcessUnit implements Unit {
   readonly #exited = deferred()
   #state: 'prepared' | 'started' | 'ended' = 'prepared'
   #group: number | undefined
+  #recorded = Promise.resolve()
   #hasExited = false
   #stop: { readonly atMs: number; readonly graceMs: number; readonly timer: NodeJS.Timeout } | undefined
   /** Rejects if the process group cannot be stopped. */
@@ -114,6 +115,7 @@ export class ProcessUnit implements Unit {
     }
     this.#attached.resolve(this.#streams && started)
     void this.#watch(started)
+    await this.#disk.unlessStalled(this.#recorded)
   }
 
   async attach(streams: UnitStreams): Promise<void> {
@@ -126,7 +128,7 @@ export class ProcessUnit implements Unit {
   #spawned(group: number): void {
     this.#group = group
     this.#host.trees.add(group)
-    this.#host.spawned(group)
+    this.#recorded = this.#host.spawned(group)
     if (this.#stop !== undefined) this.#signal(this.#forced ? 'SIGKILL' : this.#command.stopSignal)
   }
 

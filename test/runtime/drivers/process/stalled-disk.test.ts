@@ -28,6 +28,29 @@ t.test('a process reports its exit although its cleanup waits for the disk', asy
   await driver.close?.()
 })
 
+t.test('a process can be stopped while its start waits for the disk', async (t) => {
+  const { signal } = new AbortController()
+  const driver = processDriver({ dir: t.testdir() })
+  const unit = await driver.prepare(assigned({ command: ['sleep', '60'] }), signal)
+  const [{ writeFile }, hangs, repaired] = [fs, deferred(), deferred()]
+  fs.writeFile = (...args) => {
+    hangs.resolve()
+    return repaired.promise.then(() => writeFile(...args))
+  }
+  syncBuiltinESMExports()
+  const started = unit.start(signal, () => {})
+  await hangs.promise
+  fs.writeFile = writeFile
+  syncBuiltinESMExports()
+  const stopped = unit.stop(1_000)
+  await unit.programExited
+  repaired.resolve()
+  await Promise.all([started, stopped])
+  t.match(await unit.wait(), { code: 143 })
+  await unit.remove()
+  await driver.close?.()
+})
+
 t.test('disk operations are awaited again once the disk recovers', async (t) => {
   const [disk, work] = [new DiskWaits(), deferred<string>()]
   disk.setStalled(true)
