@@ -98,6 +98,15 @@ t.test('a canary and the task beside it have their own addresses, also after a c
   t.same(addresses(), [canary, ...before])
 })
 
+t.test('a waiting canary gets its own address and starts when the order changes to start-first', async (t) => {
+  const { sim, deploy, inUse } = routedService({ replicas: 2 })
+  const canary = { promote: 'manual' } as const
+  deploy('pulls', { update: { order: 'stop-first', canary } }).run(1_000)
+  deploy('pulls', { update: { order: 'start-first', canary } }).run()
+  t.same(sim.serving, ['v2', 'pulls', 'v2'])
+  t.equal(inUse().length, 3)
+})
+
 t.test('a successor that joins a second network keeps its address on the first', async (t) => {
   const { sim, deploy, live, before } = routedService({})
   createRouted(sim, 'other', '10.2.0.0/26')

@@ -49,7 +49,9 @@ export function* canariesOf(
   })
   const ownOf = ({ slot }: SlotState): readonly Task[] => bySlot.get(slot.number) ?? []
   const isBeside = hasCanariesBeside(context)
-  const canStay = (task: Task): boolean => freshness.isCurrent(task) && !(isBeside && mustLeave(view, task))
+  // A canary that was prepared while the order was stop-first waits for the old task to stop, and may share its routed address.
+  const canRunBeside = (task: Task): boolean => task.desired !== 'ready' && !mustLeave(view, task)
+  const canStay = (task: Task): boolean => freshness.isCurrent(task) && (!isBeside || canRunBeside(task))
   // A container outlives a restart of its peer, and is waited for as an old task is.
   const isAwaited = (task: Task): boolean =>
     isServing(task) && summary.waitsUntil(awaitedUntilMs(task, context.spec.task, view.node(task.node ?? '')) ?? 0)
