@@ -3,10 +3,13 @@
  * it is stopped, and `work LABEL MS` runs for that time. `log` records `+LABEL` (started), `-LABEL` (stopped) and `LABEL done`,
  * and `takeEvents()` drains it.
  */
+import { once } from 'node:events'
+import { join } from 'node:path'
 import t from 'tap'
+import { inlineDriver, restoreBackup, writeBackup } from '../../lib/index.js'
 import { depends_on, job, resultCodeOf } from './migrating-shop.js'
 import { stackOf, startRecordingCluster } from './stopping.js'
-import { eventually, pass } from './support.js'
+import { eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
 // Each row is: a name, the migration's `deploy` settings, and whether the deploy call waits. Through `depends_on`, `web` starts
 // only after `migrate` has completed.
@@ -130,4 +133,46 @@ t.test('a migration runs again when its release is deployed after a rollback', a
     await client.stacks.rollback('shop')
     t.strictSame(takeEvents(), ['-v2', '+v1'], `${round} rollback`)
   }
+})
+
+function shopWithJob(version: number) {
+  return stackOf({
+    migrate: { command: `work m${version} 3000`, deploy: job },
+    web: { command: `serve v${version}`, depends_on },
+  })
+}
+
+t.test('a restore interrupts the release that was waiting for its migration', async (t) => {
+  const { client, managers, log } = await startRecordingCluster(t)
+  const [file, dir, passphrase] = [join(freshDir(t), 'backup'), freshDir(t), 'a long passphrase']
+  await client.stacks.deploy(shopWithJob(1))
+  const deployed = client.stacks.deploy(shopWithJob(2))
+  await eventually('the migration runs', async () => log.includes('+m2'))
+  await writeBackup(file, managers[0]!.peer.backup({ passphrase }))
+  await deployed
+  await restoreBackup(file, { dir, passphrase })
+  const { stacks } = await startPeer(t, { dir })
+  t.hasStrict((await stacks.history('shop')).items, [{ outcome: 'interrupted' }, { outcome: 'succeeded' }])
+  await t.rejects(stacks.follow('shop', { deadlineMs: 10_000 }), /restored from a backup/)
+})
+
+t.test('a migration whose start hangs is a problem, and a restart ends it', async (t) => {
+  const inline = inlineDriver({
+    functions: { work: async () => {}, serve: async ({ signal }) => void (await once(signal, 'abort')) },
+  })
+  const driver: typeof inline = {
+    ...inline,
+    async prepare(task, ...rest) {
+      const unit = await inline.prepare(task, ...rest)
+      if (task.spec.command.includes('m2')) unit.start = () => new Promise(() => {})
+      return unit
+    },
+  }
+  const { client } = await startCluster(t, { workers: 1, options: { drivers: [driver] } })
+  await client.stacks.deploy(shopWithJob(1))
+  await t.rejects(client.stacks.deploy(shopWithJob(2), { deadlineMs: 90_000 }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+  t.match(JSON.stringify(await client.problems()), /Migration shop_migrate is still starting/)
+  await t.rejects(client.stacks.deploy(shopWithJob(3), { deadlineMs: 5_000 }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+  await client.services.restart('shop_migrate')
+  await t.resolves(client.stacks.follow('shop'))
 })

@@ -13,8 +13,11 @@ import { dependentsOf, isMigration } from '../../protocol/store/resources/servic
 const defaultProgressDeadlineMs = 60_000
 
 export function slowMigrationProblem({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
-  if (view.runningOfService(service.id).size === 0 || !isMigration(view, service)) return undefined
-  const sinceMs = Math.min(...startedTasksOf(view, service).map(({ observedAtMs }) => observedAtMs))
+  if (!isMigration(view, service)) return undefined
+  // Deploys also wait for a task whose start hangs.
+  const tasks = startedTasksOf(view, service)
+  if (tasks.length === 0) return undefined
+  const sinceMs = Math.min(...tasks.map(({ observedAtMs }) => observedAtMs))
   const deadlines = dependentsOf(view, service).flatMap((other) => {
     const spec = view.spec(other.id, other.specVersion)
     return spec === undefined ? [] : policyOf(view, other, spec).progressDeadlineMs
@@ -27,7 +30,7 @@ export function slowMigrationProblem({ view, nowMs }: ProblemContext, service: S
     severity: 'warning',
     scope: namespaceOf(service),
     service: id,
-    title: `Migration ${qualifiedName(service, spec.name)} is still running`,
+    title: `Migration ${qualifiedName(service, spec.name)} is still ${view.runningOfService(id).size > 0 ? 'running' : 'starting'}`,
     detail: 'deploys wait for it, and nothing stops it',
     remedy: `see skein service logs ${spec.name}; if it hangs, skein service restart ${spec.name} stops it and runs the current version`,
     sinceMs,

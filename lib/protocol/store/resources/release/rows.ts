@@ -49,6 +49,12 @@ export function releasedSpecKey(of: StackIdentity, digest: string): string {
   return `${prefixOf(of)}${digest}`
 }
 
+/** Drops the leader's progress. A release that still had changes to write can then never finish, so it is interrupted. */
+function withoutRun({ run: _run, ...release }: Release): Release {
+  if (release.outcome !== 'under-way' || release.stage === 'written') return release
+  return { ...release, outcome: 'interrupted', reason: 'the cluster was restored from a backup taken during the deploy' }
+}
+
 /** `code` identifies a kind of row on disk, and `form` is its codec. Rows with `backup: 'dropped'` are left out of backups. */
 export const releases = defineResource({
   kinds: {
@@ -57,7 +63,7 @@ export const releases = defineResource({
       code: 29,
       key: string,
       form: releaseForm,
-      backup: { save: unchanged, restore: ({ run: _run, ...release }, restoring) => withRaisedVersion(release, restoring) },
+      backup: { save: unchanged, restore: (release, restoring) => withRaisedVersion(withoutRun(release), restoring) },
     }),
     // Node ids do not survive a restore, so `withBuilderByName` makes a constraint on the image's build node use its name.
     releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: withBuilderByName } }),
