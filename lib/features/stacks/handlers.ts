@@ -126,6 +126,7 @@ export function releaseHandlers(
       return {
         number: target.number,
         isNewest: target === releases.at(-1),
+        isPartial: target.stage !== 'written' && !isRestorable(target),
         specs: specsOf(view(), target),
         scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
         // Secrets and configs that were removed and created again under the same name. Networks are left out: they hold no data,

@@ -77,6 +77,8 @@ export interface StackRelease {
 export interface RollbackTarget {
   readonly number: number
   readonly isNewest: boolean
+  /** The release ended before it had written all its changes. Older managers omit this. */
+  readonly isPartial?: boolean
   readonly specs: readonly ServiceSpec[]
   /** The services whose scale this or a later release has stated. */
   readonly scaled: readonly string[]

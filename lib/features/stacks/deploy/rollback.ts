@@ -70,6 +70,11 @@ async function restoredStack(
     const message = `${flow.name} needs feature level 5, and a manager runs an earlier release; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause: error })
   })
+  if (target.isPartial)
+    flow.warn(
+      'rollout',
+      `release ${target.number} did not finish, so only the changes that it had made are restored; for the rest, deploy its files again`,
+    )
   for (const each of target.namesakes)
     flow.warn(
       'rollout',
