@@ -4,7 +4,6 @@
  * task.
  */
 
-import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -19,6 +18,7 @@ import { DiskWaits } from '../disk-waits.js'
 import type { Assigned, Unit, UnitEnd, UnitFiles, UnitStreams, UnitUsage } from '../driver.js'
 import type { LogStore } from '../log-store.js'
 import { classifyExecError } from '../probe-failure.js'
+import { readSmallFile } from '../small-file.js'
 import { type AttachedStreams, attachTo } from './access/attach.js'
 import { execBackup } from './backup-exec.js'
 import { ContainerLog } from './container-log.js'
@@ -158,6 +158,7 @@ export class ContainerUnit implements Unit {
     this.#stopping.abort()
     if (this.#starting === undefined) await this.#finish({ code: killedCode, why: legacyTaskText({ code: 'never-started' }) })
     await this.#starting?.catch(() => {}) // a failed start has ended the unit
+    if (this.#parts.task.spec.selfFenceAfterMs !== undefined) setTimeout(() => this.#killDirectly(graceMs), graceMs).unref()
     if (!this.#isSignalled) await this.#kill((this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM')
     this.#isSignalled = true
     const graceOver = deferred()
@@ -273,6 +274,17 @@ export class ContainerUnit implements Unit {
     await this.#parts.engine.call('POST', `${this.#path}/kill`, { query: { signal } }).catch(ignoreStatuses(404, 409))
   }
 
+  /** An engine that is dead, frozen or waiting for its disk delivers no signal, and the task's replacement starts anyway. */
+  #killDirectly(graceMs: number): void {
+    if (this.#hasExited || this.pid === undefined || !this.#isProcessVisible()) return
+    this.#forcedAfterMs ??= graceMs
+    try {
+      process.kill(this.pid, 'SIGKILL')
+    } catch {
+      // It has just ended, or only the engine is permitted to kill it.
+    }
+  }
+
   /** Waits for the container's end, across short outages of the engine. Resolves with undefined if the driver closes first. */
   async #watch(): Promise<UnitEnd | undefined> {
     const { engine, task, lost } = this.#parts
@@ -303,7 +315,7 @@ export class ContainerUnit implements Unit {
         if (engine.isClosed) break
         if (lostAtMs === undefined) lost()
         lostAtMs ??= performance.now()
-        const waitMs = (await this.#awaitsRestore()) ? liveRestoreWaitMs : containerWaitMs
+        const waitMs = this.#awaitsRestore() ? liveRestoreWaitMs : containerWaitMs
         // The container may still run. A task with `selfFenceAfterMs` must never run twice, so it is not reported as ended on a
         // guess.
         this.#isEngineUnreachable = performance.now() - lostAtMs >= waitMs && task.spec.selfFenceAfterMs === undefined
@@ -315,9 +327,13 @@ export class ContainerUnit implements Unit {
   }
 
   /** True if the container's process is visibly alive, and the returning engine will keep it. */
-  async #awaitsRestore(): Promise<boolean> {
-    if (this.#stopping.signal.aborted || !this.#parts.hasLiveRestore()) return false
-    return (await readFile(`/proc/${this.pid}/cgroup`, 'latin1').catch(() => '')).includes(this.#parts.id)
+  #awaitsRestore(): boolean {
+    return !this.#stopping.signal.aborted && this.#parts.hasLiveRestore() && this.#isProcessVisible()
+  }
+
+  /** True if the process id belongs to the container. Synchronous, because a hung disk may occupy the whole thread pool. */
+  #isProcessVisible(): boolean {
+    return readSmallFile(`/proc/${this.pid}/cgroup`)?.includes(this.#parts.id) === true
   }
 
   #endOf(found: Inspected): UnitEnd {
