@@ -178,8 +178,8 @@ StartLimitIntervalSec=0
 [Service]
 User=skein
 SupplementaryGroups=docker
-# For the names of services, and for ports below 1024. Tasks inherit neither.
-AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE
+# For the names of services, ports below 1024, and self-fencing while the engine hangs. Tasks inherit none.
+AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE CAP_KILL
 StateDirectory=skein
 StateDirectoryMode=0700
 ${serviceLines(setup)}
