@@ -135,6 +135,25 @@ t.test('a migration runs again when its release is deployed after a rollback', a
   }
 })
 
+t.test('a finished migration does not run again if its next version never started', async (t) => {
+  const { client, takeEvents } = await startRecordingCluster(t)
+  const deploy = { restart_policy: { condition: 'none' } }
+  await client.stacks.deploy(stackOf({ migrate: { command: 'work m1 3000', deploy } }))
+  const { spec } = await client.services.get('shop_migrate')
+  await pass(10_000)
+  takeEvents()
+  await client.services.create({ name: 'db', task: spec.task, placement: { constraints: ['node.name==absent'] } })
+  await client.services.update('shop_migrate', () => ({
+    ...spec,
+    task: { ...spec.task, command: ['work', 'm2', '3000'] },
+    dependsOn: [{ service: 'db' }],
+  }))
+  await pass(5_000)
+  await client.services.update('shop_migrate', () => spec)
+  await pass(10_000)
+  t.strictSame(takeEvents(), [])
+})
+
 function shopWithJob(version: number) {
   return stackOf({
     migrate: { command: `work m${version} 3000`, deploy: job },

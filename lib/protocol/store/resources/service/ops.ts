@@ -31,7 +31,7 @@ import { haveSameProgram, haveSameVersion } from '../../../../model/spec/spec-ch
 import { newestFieldOf } from '../../../../model/spec/spec-level.js'
 import { containerReuseLevel } from '../../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
-import type { RollbackCause } from '../../../../model/tasks/rollout.js'
+import { isReverted, type RollbackCause } from '../../../../model/tasks/rollout.js'
 import { runsOnce } from '../../../../model/tasks/short-runs.js'
 import { taskStateRank } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -284,7 +284,7 @@ function replaceSpec(
 }
 
 /**
- * True if a service that runs once changes back to the template of a slot's last, completed task, as in a deploy after a rollback.
+ * True if a service that runs once was rolled back, and now returns to the template of a slot's last, completed task.
  * It must run again, because its work may have been undone, for example by restoring the database.
  */
 function returnsToFinishedRun(view: StoreView, was: Service, spec: ServiceSpec, resolved: ResolvedServiceSpec): boolean {
@@ -292,7 +292,8 @@ function returnsToFinishedRun(view: StoreView, was: Service, spec: ServiceSpec, 
     const own = view.spec(was.id, specVersion)
     return own !== undefined && haveSameProgram(own, resolved)
   }
-  if (levelOf(view.cluster) < 9 || !runsOnce(spec) || hasTemplate(was.specVersion)) return false
+  const wasRolledBack = was.rollout?.rollback !== undefined || isReverted(was)
+  if (levelOf(view.cluster) < 9 || !wasRolledBack || !runsOnce(spec) || hasTemplate(was.specVersion)) return false
   return [...view.tasksOfService(was.id)].some(
     ({ observed, specVersion, slot, generation }) =>
       observed === 'complete' &&
