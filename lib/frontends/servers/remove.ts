@@ -5,8 +5,10 @@
  * The context is the cluster's saved credential and SSH targets (`user@host`). A record pairs a target with its cluster node, and
  * with the facts found on the server (`info`), which are undefined if it does not respond.
  */
+
 import { parseHostPort } from '../../base/host-port.js'
 import { runWithOptions } from '../../model/call-warnings.js'
+import { listenerOf } from '../../model/options.js'
 import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -187,7 +189,11 @@ async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerR
   const list = async () => (await client.namespace(allNamespaces).services.list()).items
   const before = await list()
   // A database in an image's own VOLUME must move with its task.
-  const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
+  const { drain } = await client.nodes.drain(node.id, {
+    wait: true,
+    signal: o.signal,
+    ...(hasDatabase && { moveVolumes: true, ...listenerOf(o) }),
+  })
   for (const task of drain?.stopped ?? []) reportProgress(o, `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
     const own = before.filter((each) => qualifiedName(each, each.name) === name)
