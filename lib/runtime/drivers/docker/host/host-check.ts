@@ -190,7 +190,7 @@ async function missingRights(): Promise<readonly HostProblem[]> {
       ? []
       : ['CAP_NET_BIND_SERVICE' as const]),
   ]
-  const remedy = 'add `AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE` to the unit'
+  const remedy = 'add `AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE CAP_KILL` to the unit'
   return missing.length === 0 ? [] : [hostProblem('rights', { code: 'missing-capabilities', capabilities: missing }, remedy)]
 }
 
