@@ -8,7 +8,6 @@
 
 import { parseHostPort } from '../../base/host-port.js'
 import { runWithOptions } from '../../model/call-warnings.js'
-import { listenerOf } from '../../model/options.js'
 import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -192,7 +191,7 @@ async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerR
   const { drain } = await client.nodes.drain(node.id, {
     wait: true,
     signal: o.signal,
-    ...(hasDatabase && { moveVolumes: true, ...listenerOf(o) }),
+    ...(hasDatabase && { moveVolumes: true, onWarning: (text) => reportProgress(o, `${target}: ${text}`) }),
   })
   for (const task of drain?.stopped ?? []) reportProgress(o, `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
