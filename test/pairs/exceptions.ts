@@ -335,12 +335,13 @@ function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {
 
 /**
  * Whether healthy tasks kept serving after the fault, until the leader stopped them and kept the task on the failed host. That
- * counts only if the scale-down came after the fault, or the host was already known to be unresponsive.
+ * counts only if the scale-down came after the fault, or the host was already known to be unresponsive. A host whose disk hangs
+ * still reports its tasks, and they still serve, so keeping one of them is no mistake.
  */
 function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimulation): boolean {
   const { records } = sim
   const gapMs = gapSinceMs(sim)
-  if (cause !== 'fault' || gapMs <= sinceMs || gapMs >= untilMs) return false
+  if (cause !== 'fault' || sim.host(host).isHung || gapMs <= sinceMs || gapMs >= untilMs) return false
   return records.stops.some(
     (stop) =>
       Math.abs(gapMs - stop.atMs) <= noticeMs &&
