@@ -29,6 +29,8 @@ export interface OccupiedPort extends PortClaim {
 
 /** Row i of every column is `nodes[i]`; rows are in the order of node ids. Amounts are whole numbers, so sums are exact. */
 export class NodeTable {
+  /** The version of the store from which the nodes were read. */
+  readonly version: number
   readonly nodes: readonly Node[]
   /** Every row number, ascending. */
   readonly rows: Int32Array
@@ -70,6 +72,7 @@ export class NodeTable {
   readonly #values = new Map<string, Int32Array>()
 
   constructor(view: StoreView) {
+    this.version = view.version
     this.#cluster = view.cluster
     this.#view = view
     this.#affinities = affinitiesOf(view)

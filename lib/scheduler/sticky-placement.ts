@@ -8,7 +8,7 @@
  */
 
 import { noResources, resourcesFit } from '../model/spec/resources.js'
-import type { ResolvedServiceSpec } from '../model/spec/service.js'
+import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { endedWithNode, isTerminal, type Task } from '../model/tasks/task.js'
 import { hasReason } from '../model/tasks/task-status.js'
 import { lastRunOf } from '../protocol/store/resources/volume/queries.js'
@@ -52,10 +52,18 @@ export function awaitsNode(view: StoreView, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
   if (!resourcesFit(spec.task.reserve, node.description?.resources ?? noResources)) return false
-  // The stand-in task has ended, so it frees no capacity. `() => true` counts all the service's tasks there against `maxPerNode`.
-  const fitsThere = (each: ResolvedServiceSpec): boolean =>
-    hasCapacityToReplace(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
+  const fitsThere = (each: ResolvedServiceSpec): boolean => fitsInPlaceOf(view, service, each, standInOn(id, task))
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
+}
+
+/** True if the giver's node can take a task once the giver has ended. All the service's other tasks count against `maxPerNode`. */
+function fitsInPlaceOf(view: StoreView, service: Service, spec: ResolvedServiceSpec, giver: Task): boolean {
+  return hasCapacityToReplace(view, service, spec, giver, () => true)
+}
+
+/** Stands in for the giver that a parked slot lacks. It has ended, so it frees no capacity. */
+function standInOn(node: string, task: Task): Task {
+  return { ...task, node, observed: 'shutdown' }
 }
 
 /** Such a node takes no task now, but soon responds or is marked down. A short stall must not separate a slot from its data. */
@@ -94,10 +102,15 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
   // from their data once it is back.
   const failures = [...view.taskCounts(service.id).failures].filter((task) => !endedWithNode(task))
   fillPenalty(table, group, failures, nowMs)
-  const willFreeCapacity = (giver: Task, row: number): boolean =>
-    !isTerminal(giver.observed) &&
-    table.status[row] === nodeStatusCodes.open &&
-    hasCapacityToReplace(view, service, group.spec, giver, () => true)
+  /** Whether a task should wait for the node with its data, on which the table has no headroom. */
+  const waitsFor = (node: string, row: number, task: Task, giver: Task | undefined): boolean => {
+    const fits = (): boolean => fitsInPlaceOf(view, service, group.spec, giver ?? standInOn(node, task))
+    // A pass pauses between its steps, so the node may have booted or freed capacity meanwhile. The next pass will see that.
+    if (table.version !== view.version && fits()) return true
+    if (giver === undefined) return awaitsNode(view, task, node)
+    const willFreeCapacity = !isTerminal(giver.observed) && table.status[row] === nodeStatusCodes.open && fits()
+    return willFreeCapacity || isUnresponsive(view, node)
+  }
   const parkedOn = new Map(service.parked?.map(({ slot, nodeName }) => [slot, view.nodeByName(nodeName)?.id]))
   for (const handle of group.tasks) {
     const task = view.task(handle)
@@ -107,18 +120,13 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
     const row = table.row(node ?? '')
     // Give up on a node that is gone, lacks the image, has rejected a task, or has seen many early failures.
     const isShunned = row === undefined || !isLightPenalty(table.penalty[row]!) || (task && wasRejectedInOutage(view, task, node))
-    // If the node cannot take the task now, the task waits only if its giver will free enough capacity, if the node is briefly
-    // unresponsive, or if its slot was parked and `awaitsNode` says so.
     if (node === undefined || isShunned) others.push(handle)
     else if (table.headroom[row]! > 0) {
       table.headroom[row]! -= 1
       table.give(row, group.spec, 1)
       tasks.push(handle)
       nodes.push(node)
-    } else if (
-      giver === undefined ? !awaitsNode(view, task as Task, node) : !(willFreeCapacity(giver, row) || isUnresponsive(view, node))
-    )
-      others.push(handle)
+    } else if (!waitsFor(node, row, task as Task, giver)) others.push(handle)
   }
   const rest = placeBesideFollowers(table, { ...group, tasks: others }, view, nowMs)
   return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }

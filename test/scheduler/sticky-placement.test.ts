@@ -6,7 +6,8 @@
 import t from 'tap'
 import type { Task } from '../../lib/model/tasks/task.js'
 import { manyFailuresThreshold } from '../../lib/scheduler/rank.js'
-import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
+import { placementSteps } from '../../lib/scheduler/scheduler.js'
+import type { BenchCluster, ServiceShape } from '../control/orchestrator/bench-cluster.js'
 import { clusterOfThree } from './data-cluster.js'
 
 const shapeOf = (image: string, more: object = {}): ServiceShape => ({
@@ -132,3 +133,50 @@ t.test('a single container that started below feature level 5 also stays on its 
   crash()
   t.equal(node(), owner)
 })
+
+/** Runs one pass of the scheduler as the leader does, and makes a change in the pause after its first assignment. */
+function placeAround(cluster: BenchCluster, change: () => void): void {
+  let hasChanged = false
+  for (const { ops } of placementSteps(cluster.tables, cluster.nowMs)) {
+    if (ops.length === 0) continue
+    cluster.apply(...ops)
+    if (!hasChanged) change()
+    hasChanged = true
+  }
+}
+
+/** Each keeps the next task of the database off its node, and returns a function that lets it back. */
+const hindrances: Record<string, (world: ReturnType<typeof database>) => () => void> = {
+  'its host boots': ({ cluster, db, owner }) => {
+    cluster.apply({ op: 'node.shutdown', id: owner, isShuttingDown: true })
+    cluster.observe(cluster.running(db)[0] as Task, 'failed')
+    return () => cluster.apply({ op: 'node.shutdown', id: owner, isShuttingDown: false })
+  },
+  'its node responds again': ({ cluster, db, owner }) => {
+    cluster.nodeState(owner, 'degraded')
+    cluster.observe(cluster.running(db)[0] as Task, 'failed')
+    return () => cluster.nodeState(owner, 'ready')
+  },
+  'its predecessor frees the capacity': ({ cluster, db }) => {
+    const predecessor = cluster.running(db)[0] as Task
+    cluster.update(db, shapeOf('db:2', { resources: { reserve: { cpus: 6 } } }))
+    return () => cluster.observe(predecessor, 'shutdown')
+  },
+}
+
+for (const [name, hinder] of Object.entries(hindrances)) {
+  t.test(`a task stays with its image volume if ${name} during a pass of the scheduler`, async (t) => {
+    const world = database({ level: 7, task: { resources: { reserve: { cpus: 6 } } } })
+    const { cluster, db, owner } = world
+    // The pass places this service's replacement before the database's.
+    const app = cluster.service('app', shapeOf('app:1'))
+    cluster.settle()
+    cluster.observe(cluster.running(app)[0] as Task, 'failed')
+    const release = hinder(world)
+    cluster.nowMs += 60_000
+    cluster.planServices()
+    placeAround(cluster, release)
+    cluster.settle()
+    t.match(cluster.running(db), [{ node: owner, generation: 2 }])
+  })
+}
