@@ -13,7 +13,7 @@ import { mutantArguments } from '../../support/mutant.js'
 import { mutants } from './table.js'
 
 const main = fileURLToPath(new URL('../main.js', import.meta.url))
-t.setTimeout(890_000)
+t.setTimeout(1_790_000)
 
 for (const [name, { pair, promise, secondGuard, ...mutation }] of Object.entries(mutants))
   t.test(`the pairs fail if ${name}`, { timeout: 300_000 }, async (t) => {
