@@ -341,7 +341,8 @@ function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {
 function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimulation): boolean {
   const { records } = sim
   const gapMs = gapSinceMs(sim)
-  if (cause !== 'fault' || sim.host(host).isHung || gapMs <= sinceMs || gapMs >= untilMs) return false
+  const hasHungDisk = sim.hosts.some(({ name, isHung }) => name === host && isHung)
+  if (cause !== 'fault' || hasHungDisk || gapMs <= sinceMs || gapMs >= untilMs) return false
   return records.stops.some(
     (stop) =>
       Math.abs(gapMs - stop.atMs) <= noticeMs &&
