@@ -135,3 +135,21 @@ t.test("containers keep their files and find each other when the node's DNS come
   t.strictSame(await connected(), second, 'they were created with the DNS server')
   await run('skein compose down')
 })
+
+t.test('a container with only an internal network finds services, also when it is reused', { timeout }, async (t) => {
+  const service = { image: 'busybox', command: ['httpd', '-f', '-h', '/etc'], stop_signal: 'SIGKILL', networks: ['back'] }
+  const more = { networks: { back: { internal: true } }, configs: { motd: { content: 'hello' } } }
+  const { run, running, inside } = projectOf('inner', { web: service, db: { ...service, configs: ['motd'] } }, more)
+  const connected = async (): Promise<string[]> => {
+    for (const [from, to] of Object.entries({ web: 'db', db: 'web' }))
+      t.match(await inside(from, `wget -qO- http://${to}/group`), { code: 0 })
+    return [await running('web'), await running('db')]
+  }
+  await run('skein compose up -d')
+  const first = await connected()
+  await run('skein compose stop')
+  t.strictSame(host.secretDirs(), [])
+  await run('skein compose start')
+  t.strictSame(await connected(), first)
+  await run('skein compose down')
+})

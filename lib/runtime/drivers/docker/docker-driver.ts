@@ -41,6 +41,7 @@ import { isProbe } from './host/probe.js'
 import type { DockerStore } from './images/image-store.js'
 import { dockerLabels } from './labels.js'
 import { LogBounds, leavesSizeOpen } from './log-bounds.js'
+import { planResolvConf } from './network/resolv-conf.js'
 import { TaskNetworks } from './network/task-networks.js'
 import type { DockerSettings } from './options.js'
 import { PausedContainers } from './pauses.js'
@@ -353,7 +354,7 @@ export class DockerDriver {
     const { networks, dnsServers, dnsOptions } = await this.#networks.joinNew(task, info)
     // Check that the host's firewall lets containers reach the node's DNS server. Skip that for the check's own test containers.
     if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
-    made.files ??= await this.#files.write(task)
+    made.files ??= await this.#files.write(task, planResolvConf(task.spec, dnsServers?.[0], info))
     const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
     made.plan = {
       node: this.#host.node,

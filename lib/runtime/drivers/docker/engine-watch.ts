@@ -7,6 +7,7 @@ import { type StoreInfo, separateLayersDir } from './containerd-dir.js'
 import type { Engine } from './engine.js'
 
 export interface EngineInfo extends StoreInfo {
+  readonly ServerVersion: string
   readonly NCPU: number
   readonly MemTotal: number
   /** Set if images and container layers are on another disk than `DockerRootDir`. */

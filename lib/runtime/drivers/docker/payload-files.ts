@@ -1,6 +1,6 @@
 /**
  * Gives containers their secrets and configs as read-only bind mounts of files on a tmpfs. Each task has a private directory with
- * a random suffix, which outlives the peer as the container does.
+ * a random suffix, which outlives the peer as the container does. It also holds the task's resolv.conf, if skein writes that.
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -14,6 +14,7 @@ import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
 import { makePrivate, restoreAfterLogout } from '../process/private-dir.js'
 import { isTmpfs } from '../process/task-files.js'
+import { hasOnlyInternalNetworks, type ResolvConf, resolvConfPath } from './network/resolv-conf.js'
 
 /** Where Docker puts a relative target. */
 const bases = { secrets: '/run/secrets', configs: '/' } as const
@@ -21,6 +22,7 @@ const digestChars = 16
 
 export interface WrittenFiles {
   readonly dir?: string
+  readonly files: readonly string[]
   readonly mounts: readonly Dockerode.MountSettings[]
 }
 
@@ -43,8 +45,8 @@ export class PayloadFiles {
   }
 
   /** Writes the task's files. Returns their mounts, and their directory if there are any. */
-  async write(task: Assigned): Promise<WrittenFiles> {
-    if (task.secrets.size + task.configs.size === 0) return { mounts: [] }
+  async write(task: Assigned, resolvConf?: ResolvConf): Promise<WrittenFiles> {
+    if (task.secrets.size + task.configs.size === 0 && resolvConf === undefined) return { files: [], mounts: [] }
     if (task.secrets.size > 0 && !isTmpfs(this.#root))
       throw new Error(`secrets are never written to disk, and ${this.#tmpfsDir} is not a writable tmpfs; mount one there`)
     const dir = await this.scratch(task.id)
@@ -57,7 +59,15 @@ export class PayloadFiles {
         mounts.push({ Type: 'bind', Source: file, Target: posix.resolve(bases[kind], target), ReadOnly: true })
       }
     }
-    return this.#watchFiles(dir, mounts)
+    const files = mounts.map(({ Source }) => Source)
+    if (resolvConf !== undefined) {
+      const file = join(dir, basename(resolvConfPath))
+      await writeFile(file, resolvConf.text)
+      await chmod(file, 0o444)
+      files.push(file)
+      if (resolvConf.isMounted) mounts.push({ Type: 'bind', Source: file, Target: resolvConfPath, ReadOnly: true })
+    }
+    return this.#watchFiles(dir, files, mounts)
   }
 
   /** Moves a task's files to the paths that an existing container mounts. */
@@ -65,20 +75,19 @@ export class PayloadFiles {
     return this.#serially(async () => {
       if (written.dir === undefined) return written
       const dir = this.adopt(task, container)
+      // The container has no secret or config, and keeps the engine's resolv.conf.
+      if (dir === undefined && written.files.every((file) => basename(file) === basename(resolvConfPath))) return written
       if (dir === undefined) throw new Error(`its secrets and configs were mounted from another directory than ${this.#root}`)
       if (dir === written.dir) return written
       this.#unwatch(dir)
       this.#unwatch(written.dir)
       makePrivate(dir)
-      const mounts: Dockerode.MountSettings[] = []
-      for (const mount of written.mounts) {
-        // A task that reuses a container numbers its files as the container's first task did.
-        const Source = join(dir, basename(mount.Source))
-        await rename(mount.Source, Source)
-        mounts.push({ ...mount, Source })
-      }
+      // A task that reuses a container numbers its files as the container's first task did.
+      const moved = (file: string): string => join(dir, basename(file))
+      for (const file of written.files) await rename(file, moved(file))
       await rmdir(written.dir)
-      return this.#watchFiles(dir, mounts)
+      const mounts = written.mounts.map((mount) => ({ ...mount, Source: moved(mount.Source) }))
+      return this.#watchFiles(dir, written.files.map(moved), mounts)
     })
   }
 
@@ -94,13 +103,12 @@ export class PayloadFiles {
    * Restores the files if the host deletes them at a logout. A running container keeps its mounts, but the engine needs the paths
    * for a start and for each `docker cp`.
    */
-  #watchFiles(dir: string, mounts: WrittenFiles['mounts']): WrittenFiles {
-    const files = mounts.map(({ Source }) => Source)
+  #watchFiles(dir: string, files: readonly string[], mounts: WrittenFiles['mounts']): WrittenFiles {
     this.#watches.set(
       dir,
       restoreAfterLogout(dir, files, () => makePrivate(dir)),
     )
-    return { dir, mounts }
+    return { dir, files, mounts }
   }
 
   /** An empty directory that `keepOnly` treats as the task's. */
@@ -110,7 +118,7 @@ export class PayloadFiles {
   }
 
   async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
-    if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0) return
+    if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0 && !hasOnlyInternalNetworks(spec)) return
     await this.#serially(async () => this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id))))
     for (const [dir, task] of this.#currentOwners) if (task === digest(id)) this.#currentOwners.delete(dir)
   }

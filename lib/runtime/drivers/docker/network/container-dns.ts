@@ -12,6 +12,7 @@ import type { ContainerPhase } from '../container-unit.js'
 import type { NetworkAttachment, NetworkUser } from '../create-body.js'
 import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
 import { hostDns, planOptions, planServers } from './host-dns.js'
+import { hasOnlyInternalNetworks } from './resolv-conf.js'
 
 export interface ContainerDnsConfig {
   readonly networks: readonly NetworkAttachment[]
@@ -47,7 +48,7 @@ export class ContainerDns {
     if (names === undefined || bridges[0] === undefined) return { networks }
     const host = await hostDns()
     const { servers = [], options = [] } = task.spec.container?.dns ?? {}
-    const isInternal = task.spec.networks.every(({ engine }) => engine?.internal === true)
+    const isInternal = hasOnlyInternalNetworks(task.spec)
     // For names outside the cluster, the container queries the `next` servers itself, and the node forwards to `forwardTo`. The
     // default bridge (`isShared`) lacks Docker's embedded resolver, so no fallback server may be listed there: musl queries all
     // servers at once and takes the first response.
