@@ -4,22 +4,20 @@
  * another pull skips the layers again (moby#53615).
  */
 import { Readable } from 'node:stream'
+import type Dockerode from 'dockerode'
 import { type Credentials, parseImage } from '../../../../model/data/image.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../files/tar.js'
-import type { Engine } from '../engine.js'
+import { type Engine, minorOf } from '../engine.js'
 import { type ImageLedger, listImages } from '../images/image-ledger.js'
 import { isInsecure } from '../images/image-lookup.js'
 import { eventsOf, hasContainerdStore } from '../images/image-requests.js'
+import type { Descriptor, RegistryAccess } from '../images/registry-client.js'
 
-interface Descriptor {
-  readonly mediaType: string
-  readonly digest: string
-  readonly size: number
-}
+/** The first API version that lists an image's manifests. */
+const manifestsMinor = 47
 
 interface ListedManifests {
   readonly Id: string
-  /** From API 1.47 on. */
   readonly Manifests?: readonly {
     readonly Descriptor: Descriptor
     readonly Kind: string
@@ -35,14 +33,15 @@ interface Job {
   print(text: string): void
 }
 
-/** Does nothing if the engine has all layers. @param id The engine's id of `image`. */
-export async function fetchSkippedLayers(ledger: ImageLedger, job: Job, image: string, id: string): Promise<void> {
-  const { engine, logins, signal, print } = job
-  for (const manifest of await incompleteManifests(engine, id, signal)) {
+type FoundImage = Pick<Dockerode.ImageInspectInfo, 'Id' | 'Os' | 'Architecture' | 'Variant'>
+
+/** Does nothing if the engine has all layers. @param found The engine's record of `image`. */
+export async function fetchSkippedLayers(ledger: ImageLedger, job: Job, image: string, found: FoundImage): Promise<void> {
+  const { engine, signal, print } = job
+  for (const manifest of await incompleteManifests(job, image, found)) {
     print(`downloading the layers of ${image} that the engine has skipped`)
     const reference = { ...parseImage(image), digest: manifest.digest }
-    const { registry } = reference
-    const access = { credentials: logins[registry], isInsecure: await isInsecure(engine, registry, signal), signal }
+    const access = await accessTo(job, reference.registry)
     const { downloadLayers } = await import('../images/registry-client.js')
     let downloadFailure: unknown
     async function* archive(name: string): AsyncGenerator<Uint8Array> {
@@ -73,13 +72,26 @@ export async function fetchSkippedLayers(ledger: ImageLedger, job: Job, image: s
   }
 }
 
-/** An index also lists platforms that were never pulled. The engine has no configuration for those. */
-async function incompleteManifests(engine: Engine, id: string, signal: AbortSignal): Promise<readonly Descriptor[]> {
+async function incompleteManifests(job: Job, image: string, found: FoundImage): Promise<readonly Descriptor[]> {
+  const { engine, signal } = job
   if (!(await hasContainerdStore(engine, signal))) return []
   const images: readonly ListedManifests[] = await listImages(engine, signal, { manifests: true })
-  return (images.find(({ Id }) => Id === id)?.Manifests ?? [])
+  const listed = images.find(({ Id }) => Id === found.Id)
+  // An older engine leaves an image that lacks layers out of its list. The image's id is its digest in the registry.
+  if (listed === undefined && minorOf((await engine.version(signal)).ApiVersion) < manifestsMinor) {
+    const { describeManifest } = await import('../images/registry-client.js')
+    const reference = { ...parseImage(image), digest: found.Id }
+    const platform = [found.Os, found.Architecture, found.Variant].filter(Boolean).join('/')
+    return [await describeManifest(reference, platform, await accessTo(job, reference.registry))]
+  }
+  // An index also lists platforms that were never pulled. The engine has no configuration for those.
+  return (listed?.Manifests ?? [])
     .filter(({ Kind, Available, Size, Descriptor }) => Kind === 'image' && !Available && Size.Content > Descriptor.size)
     .map(({ Descriptor }) => Descriptor)
+}
+
+async function accessTo({ engine, logins, signal }: Job, registry: string): Promise<RegistryAccess> {
+  return { credentials: logins[registry], isInsecure: await isInsecure(engine, registry, signal), signal }
 }
 
 function jsonEntry(path: string, value: object): AsyncGenerator<Uint8Array> {

@@ -43,7 +43,7 @@ export async function buildImage(ledger: ImageLedger, job: BuildJob): Promise<vo
   for (const { image } of info.bases) {
     try {
       const base = await inspectImage(engine, image, signal)
-      if (base !== undefined) await fetchSkippedLayers(ledger, job, image, base.Id)
+      if (base !== undefined) await fetchSkippedLayers(ledger, job, image, base)
     } catch (error) {
       signal.throwIfAborted()
       // The result does not need the layers of its earlier stages.

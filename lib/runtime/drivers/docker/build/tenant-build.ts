@@ -71,7 +71,7 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
       await lendImage({ engine, cluster }, job, { id: found.Id, name: image }, signal)
     }
     ledger.hold(found.Id, baseRetentionMs)
-    await fetchSkippedLayers(ledger, job, image, found.Id)
+    await fetchSkippedLayers(ledger, job, image, found)
   } catch (error) {
     throw new Error(`${image} was not pulled: ${failureOf(error).why}`)
   }

@@ -20,7 +20,7 @@ import {
   registryErrorMessage,
 } from '../../../../model/data/image.js'
 import type { RegistryAnswer } from '../../engine-store.js'
-import type { ImageVariant } from './image-platform.js'
+import { type ImageVariant, variantFor } from './image-platform.js'
 
 export interface RegistryAccess {
   readonly credentials: Credentials | undefined
@@ -51,6 +51,16 @@ interface Reply {
 interface Layer {
   readonly digest: string
   readonly size: number
+}
+
+export interface Descriptor extends Layer {
+  readonly mediaType: string
+}
+
+interface Manifest {
+  readonly layers?: readonly Layer[]
+  /** Set in an index. */
+  readonly manifests?: readonly ImageVariant[]
 }
 
 /** Includes the list types, so that one digest serves nodes of all platforms. */
@@ -108,23 +118,26 @@ export async function listVariants(reference: ImageReference, access: RegistryAc
   }
 }
 
+/** Describes the manifest with the reference's digest. If that is an index, describes its manifest for the platform. */
+export async function describeManifest(reference: ImageReference, platform: string, access: RegistryAccess): Promise<Descriptor> {
+  const { descriptor, manifests } = await fetchManifest(reference, access)
+  if (manifests === undefined) return descriptor
+  const digest = variantFor(manifests, platform)?.digest ?? ''
+  if (!digestForm.test(digest)) throw new Error(`${reference.registry} has no such image for ${platform}`)
+  return (await fetchManifest({ ...reference, digest }, access)).descriptor
+}
+
 /** The compressed layers of the manifest with the reference's digest. Read each layer's content before asking for the next. */
 export async function* downloadLayers(
   reference: ImageReference,
   access: RegistryAccess,
 ): AsyncGenerator<Layer & { readonly content: AsyncIterable<Buffer> }> {
   const { registry, repository } = reference
-  const reject = (rejection: Rejection): never => {
-    throw new Error(registryErrorMessage(registry, rejection, access.credentials))
-  }
-  const get = async (method: Method, path: string): Promise<Reply> => {
-    const reply = await request(method, registry, path, access).catch((error: unknown) => reject(unreachable(error, access)))
-    return reply.status === 200 ? reply : reject(rejectionOf(reply))
-  }
   async function* contentOf({ digest, size }: Layer): AsyncGenerator<Buffer> {
+    const { unread } = await requestOrThrow('DOWNLOAD', registry, `/v2/${repository}/blobs/${digest}`, access)
     const hash = createHash('sha256')
     let leftBytes = size
-    for await (const chunk of (await get('DOWNLOAD', `/v2/${repository}/blobs/${digest}`)).unread as AsyncIterable<Buffer>) {
+    for await (const chunk of unread as AsyncIterable<Buffer>) {
       leftBytes -= chunk.length
       if (leftBytes < 0) break
       hash.update(chunk)
@@ -132,12 +145,27 @@ export async function* downloadLayers(
     }
     if (leftBytes !== 0 || `sha256:${hash.digest('hex')}` !== digest) throw new Error(`${registry} has sent a damaged layer`)
   }
-  const { body } = await get('GET', manifestPath(reference))
-  const isExpected = `sha256:${createHash('sha256').update(body).digest('hex')}` === reference.digest
-  const { layers } = (isExpected ? JSON.parse(body.toString()) : {}) as { readonly layers?: readonly Layer[] }
+  const { layers } = await fetchManifest(reference, access)
   if (!layers?.every(({ digest, size }) => digestForm.test(digest) && Number.isSafeInteger(size) && size >= 0))
     throw new Error(`${registry} has sent a damaged manifest`)
   for (const layer of layers) yield { ...layer, content: contentOf(layer) }
+}
+
+/** Rejects unless the manifest has the reference's digest. */
+async function fetchManifest(reference: ImageReference, access: RegistryAccess): Promise<Manifest & { descriptor: Descriptor }> {
+  const { headers, body } = await requestOrThrow('GET', reference.registry, manifestPath(reference), access)
+  const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`
+  if (digest !== reference.digest) throw new Error(`${reference.registry} has sent a damaged manifest`)
+  const [mediaType = ''] = String(headers['content-type']).split(';')
+  return { ...(JSON.parse(body.toString()) as Manifest), descriptor: { mediaType, digest, size: body.length } }
+}
+
+async function requestOrThrow(method: Method, registry: string, path: string, access: RegistryAccess): Promise<Reply> {
+  const reject = (rejection: Rejection): never => {
+    throw new Error(registryErrorMessage(registry, rejection, access.credentials))
+  }
+  const reply = await request(method, registry, path, access).catch((error: unknown) => reject(unreachable(error, access)))
+  return reply.status === 200 ? reply : reject(rejectionOf(reply))
 }
 
 function manifestPath({ repository, tag, digest }: ImageReference): string {
