@@ -326,6 +326,10 @@ export const solitary = [
   'drill/drill',
   'system/one-kubernetes',
   'system/routed/patroni',
+  // An upgrade refuses to stop a manager while the disks of the others are slow.
+  'system/server-upgrade/from-last-release',
+  'system/server-upgrade/from-level-6',
+  'system/server-upgrade/from-manual',
   'system/server-upgrade/power-cut',
   'system/servers/long-patching',
   'system/servers/long-routed',
