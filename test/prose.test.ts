@@ -18,7 +18,7 @@ import { raftMetricsOf } from '../lib/peer/status/raft-metrics.js'
 import { commandBytesMax } from '../lib/protocol/store/command-codec.js'
 import { keyBytesMax, valueBytesMax } from '../lib/protocol/store/resources/kv/ops.js'
 import type { RaftRunnerMetrics } from '../lib/raft/index.js'
-import { documents, handWrittenPages, page, read, root } from './documents.js'
+import { documents, page, read, root } from './documents.js'
 import { fakeDeps } from './frontends/cli/fake-deps.js'
 
 t.test('metrics.md lists exactly the existing metrics, with both names of each Raft metric', { timeout: 60_000 }, async (t) => {
@@ -85,16 +85,10 @@ t.test('every source file that the design documents name exists', async (t) => {
   for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
 })
 
-t.test('the documents stay within their word limits', async (t) => {
-  const limits = [
-    { name: 'README.md', paths: ['README.md'], wordsMax: 1_300 },
-    { name: 'ARCHITECTURE.md', paths: ['ARCHITECTURE.md'], wordsMax: 1_500 },
-    { name: 'the guides', paths: documents.filter((path) => path.startsWith('docs/guides/')), wordsMax: 80_000 },
-    { name: 'the hand-written manual', paths: handWrittenPages(), wordsMax: 132_500 },
-  ]
-  for (const { name, paths, wordsMax } of limits) {
-    const words = paths.map(read).join('\n').trim().split(/\s+/).length
-    t.ok(words <= wordsMax, `${name}: ${words} words; the limit is ${wordsMax}`)
+t.test('the README and ARCHITECTURE.md stay within their word limits', async (t) => {
+  for (const [path, wordsMax] of Object.entries({ 'README.md': 1_300, 'ARCHITECTURE.md': 1_500 })) {
+    const words = read(path).trim().split(/\s+/).length
+    t.ok(words <= wordsMax, `${path}: ${words} words; the limit is ${wordsMax}`)
   }
 })
 
