@@ -1,7 +1,8 @@
 // Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md, errors.md and data-fates.md.
+// It also writes the table of feature levels in the upgrade guide.
 // --check: writes nothing, and fails if a page is stale. Both ways fail on a gap in the doc comments or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { apiPages } from './reference/api-pages.mjs'
 import { mainCalls } from './reference/areas.mjs'
 import { catalogue } from './reference/catalogue.mjs'
@@ -11,6 +12,7 @@ import { fatesPage } from './reference/fates-page.mjs'
 import { gapsOfCalls, missingDescriptions } from './reference/gaps.mjs'
 import { openProgram, root } from './reference/program.mjs'
 import { specPage } from './reference/spec-page.mjs'
+import { upgradePage } from './reference/upgrade-page.mjs'
 
 const dir = join(root, 'docs', 'reference')
 const program = openProgram()
@@ -23,13 +25,14 @@ const pages = new Map([
   ['spec.md', specPage(program, items, complain)],
   ['errors.md', errorsPage(items, complain)],
   ['data-fates.md', fatesPage(complain)],
+  ['../guides/upgrade.md', upgradePage(complain)],
 ])
 
 const present = existsSync(join(dir, 'api')) ? readdirSync(join(dir, 'api')).map((name) => `api/${name}`) : []
 for (const name of new Set([...pages.keys(), ...present])) {
   const [file, text] = [join(dir, name), pages.get(name)]
   if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
-  if (process.argv.includes('--check')) complain(`docs/reference/${name} is stale: run \`npm run reference\``)
+  if (process.argv.includes('--check')) complain(`${posix.join('docs/reference', name)} is stale: run \`npm run reference\``)
   else if (text === undefined) rmSync(file)
   else {
     mkdirSync(join(file, '..'), { recursive: true })

@@ -7,6 +7,8 @@ import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import ts from 'typescript'
+import { releaseLevel } from '../lib/base/version.js'
+import { capabilities } from '../lib/model/capabilities.js'
 
 // The compiled test runs from dist/test/, and lib/ is next to dist/.
 const lib = fileURLToPath(new URL('../../lib', import.meta.url))
@@ -26,9 +28,15 @@ interface Import {
   readonly line: number
 }
 
+function parse(file: string, text = read(file)): ts.SourceFile {
+  return ts.createSourceFile(file, text, {
+    languageVersion: ts.ScriptTarget.ES2022,
+    jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
+  })
+}
+
 function importsOf(file: string): Import[] {
-  const options = { languageVersion: ts.ScriptTarget.ES2022, jsDocParsingMode: ts.JSDocParsingMode.ParseNone }
-  const source = ts.createSourceFile(file, read(file), options)
+  const source = parse(file)
   const found: Import[] = []
   const visit = (node: ts.Node): void => {
     const specifier =
@@ -279,6 +287,42 @@ t.test('no code branches on the name of an RPC method', async (t) => {
   )
 })
 
+t.test('code asks for a capability by name, and never compares a feature level with a fixed one', async (t) => {
+  const withLevels = files.filter((file) => /level|\blink\b/i.test(read(file)))
+  const found = withLevels.filter((file) => file !== 'model/capabilities.ts').flatMap((file) => bareLevelsIn(parse(file)))
+  t.strictSame(found, [`lib/base/version.ts: releaseLevel = ${releaseLevel}`], 'use `supports` of model/capabilities')
+})
+
+t.test('the check of levels detects each way to write a bare comparison', async (t) => {
+  const isBare = (code: string) => bareLevelsIn(parse('sample.ts', code)).length > 0
+  for (const code of [
+    'levelOf(view.cluster) < 3',
+    '5 <= nodeLevelOf(node)',
+    'level === 1',
+    '(status.level ?? 1) >= 6',
+    '(await levelOfCluster(flow).catch(() => 0)) > 7',
+    'software?.level !== 9',
+    "link.version >= levelFor('dials')",
+    'levelOf(cluster) >= capabilities.cache.level',
+    'link.version < 6',
+    'const cacheLevel = 8',
+    "const cacheLevel = levelFor('cache')",
+  ])
+    t.ok(isBare(code), code)
+  for (const code of ["supports(cluster, 'cache')", 'head.level > releaseLevel', 'needed <= levelOf(cluster)', 'key.version > 0'])
+    t.notOk(isBare(code), code)
+})
+
+t.test('the code uses every capability, so the table in the upgrade guide cannot drift from it', async (t) => {
+  const asking = /\b(?:supports|nodeSupports|nodeLacks|levelFor|isBelowLevel)\(.*|const capability = .*/g
+  const lines = files.flatMap((file) => read(file).match(asking) ?? [])
+  const named = new Set(lines.join().match(/(?<=')\w+(?=')/g))
+  t.strictSame(
+    Object.keys(capabilities).filter((name) => !named.has(name)),
+    [],
+  )
+})
+
 t.test('the check detects an upward import and a cycle', async (t) => {
   t.notOk(allowed({ from: 'control/manager/manager.ts', to: 'features/queues/manager.ts' }))
   t.notOk(allowed({ from: 'peer/peer.ts', to: 'peer/offline/down.ts' }))
@@ -293,6 +337,27 @@ t.test('the check detects an upward import and a cycle', async (t) => {
   ])
   t.strictSame(cycles(loop), ['b → c → b'])
 })
+
+/** Finds comparisons with a fixed feature level, and constants that hold one. Comparing two levels from data is fine. */
+function bareLevelsIn(source: ts.SourceFile): string[] {
+  const found: string[] = []
+  const textOf = (node: ts.Node) => node.getText(source)
+  const isFromTable = (node: ts.Node) => /^(levelFor\(|capabilities\b.*\.level$)/.test(textOf(node))
+  const isLevel = (node: ts.Node) => /level(Of\w*)?\b(?!\.length)|\blink\b.*\.version\b/i.test(textOf(node))
+  const isBare = (a: ts.Node, b: ts.Node) => isFromTable(b) || (ts.isNumericLiteral(b) && isLevel(a))
+  const visit = (node: ts.Node): void => {
+    const isComparison = ts.isBinaryExpression(node) && /^([<>]=?|[!=]==?)$/.test(textOf(node.operatorToken))
+    const value = ts.isVariableDeclaration(node) && /Level$/.test(textOf(node.name)) ? node.initializer : undefined
+    if (
+      (isComparison && (isBare(node.left, node.right) || isBare(node.right, node.left))) ||
+      (value && (ts.isNumericLiteral(value) || isFromTable(value)))
+    )
+      found.push(`lib/${source.fileName}: ${textOf(node)}`)
+    ts.forEachChild(node, visit)
+  }
+  visit(source)
+  return found
+}
 
 /** Every cycle met by a depth-first walk, as a path. */
 function cycles(next: ReadonlyMap<string, readonly string[]>): string[] {

@@ -1,11 +1,12 @@
 /**
  * Feature levels let managers of different releases run together during an upgrade. A cluster's level defines which commands and
  * fields all managers support, and may therefore write to the Raft log. It only rises. A manager below the level is refused,
- * because it would build different state from the same log.
+ * because it would build different state from the same log. `capabilities.ts` lists what each level adds.
  */
 
 import { SkeinError } from '../base/errors.js'
 import { releaseLevel, releaseVersion } from '../base/version.js'
+import { type Capability, supports } from './capabilities.js'
 import type { ClusterRecord } from './cluster.js'
 import type { Node, Software } from './nodes/node.js'
 
@@ -24,9 +25,19 @@ export function softwareOf({ description }: Pick<Node, 'description'>): Software
   return description === undefined ? undefined : (description.software ?? firstSoftware)
 }
 
-/** The level that a node's release understands, or `assumed` if the node has not registered yet. */
-export function nodeLevelOf(node: Pick<Node, 'description'>, assumed = 1): number {
-  return softwareOf(node)?.level ?? assumed
+/** The level that a node's release understands, or the first if the node has not registered yet. */
+export function nodeLevelOf(node: Pick<Node, 'description'>): number {
+  return softwareOf(node)?.level ?? 1
+}
+
+/** True if the node's release is known to have the capability. False for a node that has not registered yet. */
+export function nodeSupports(node: Pick<Node, 'description'>, capability: Capability): boolean {
+  return supports(softwareOf(node), capability)
+}
+
+/** True if the node's release is known to lack the capability. False for a node that has not registered yet. */
+export function nodeLacks(node: Pick<Node, 'description'>, capability: Capability): boolean {
+  return node.description !== undefined && !nodeSupports(node, capability)
 }
 
 /** The record has no `level` field until the level first rises. */

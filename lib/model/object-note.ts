@@ -2,6 +2,8 @@
  * A note is text that a client stores with a service, secret, config or network. skein never interprets it. Notes need feature
  * level 5; the level is the version of the feature set that all managers support.
  */
+
+import { levelFor } from './capabilities.js'
 import { checkSchema, text } from './validate.js'
 
 /** A service stores up to seven copies of its spec, and each of them has a note. */
@@ -22,5 +24,5 @@ export function checkedNote(note: string | undefined): { readonly note: string }
 
 /** The feature level that the object requires because of its note, or undefined if it has none. */
 export function needOfNote({ name, note }: { readonly name: string; readonly note?: string }) {
-  return note === undefined ? undefined : { what: `note of ${name}`, level: 5 }
+  return note === undefined ? undefined : { what: `note of ${name}`, level: levelFor('objectNotes') }
 }

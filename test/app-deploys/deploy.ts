@@ -7,7 +7,7 @@
  */
 import assert from 'node:assert/strict'
 import { randomBelow } from '../../lib/base/random.js'
-import { resignLevel } from '../../lib/control/manager/members/own-vote.js'
+import { levelFor } from '../../lib/model/capabilities.js'
 import { Instance, type Options } from './instance.js'
 import { type Outcome, type Pattern, type Setup, variantOf } from './patterns.js'
 import { Cluster, type Replica } from './replica.js'
@@ -37,7 +37,7 @@ export class Deploy {
     // Slow disk writes during the bootstrap only.
     sim.saveMs = sim.oneOf(5, 5, 50, 500, 3_500)
     // Some runs start on an older release, whose managers cannot announce a stop in order to give up their Raft vote.
-    const cluster = this.#install(hasFaults && sim.oneOf(true, false) ? { level: resignLevel - 1 } : {})
+    const cluster = this.#install(hasFaults && sim.oneOf(true, false) ? { level: levelFor('earlyResignation') - 1 } : {})
     sim.saveMs = 5
     const faultsEndAtMs = hasFaults ? this.#planFaults() : 0
     this.#pattern.run(this)

@@ -8,8 +8,8 @@
 
 import { assert } from '../../base/assert.js'
 import { sumBy } from '../../base/values/sum.js'
+import { supports } from '../../model/capabilities.js'
 import type { PayloadKind } from '../../model/data/payload.js'
-import { levelOf } from '../../model/level.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { RetentionUpdate } from '../../model/stacks/container-reuse.js'
@@ -98,7 +98,7 @@ export class AssignmentFeed {
       ...this.#routedUpdate(view),
     }
     // From feature level 7, all namespace ids are sent, so that the worker can delete the logs of removed namespaces.
-    const namespaces = levelOf(view.cluster) >= 7 && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
+    const namespaces = supports(view.cluster, 'namespaceLogs') && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
     return {
       type: 'complete',
       appliesTo: 0,

@@ -4,8 +4,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { findLevel, levelOf } from '../../model/level.js'
-import { type ContainerRetention, containerReuseLevel, type RetentionUpdate } from '../../model/stacks/container-reuse.js'
+import { supports } from '../../model/capabilities.js'
+import { findLevel } from '../../model/level.js'
+import type { ContainerRetention, RetentionUpdate } from '../../model/stacks/container-reuse.js'
 import type { RecordChange } from '../../protocol/store/index.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { retentionOf } from './retention.js'
@@ -29,7 +30,7 @@ export class RetentionSource {
    */
   begin(view: StoreView): void {
     this.#isEnabled =
-      levelOf(view.cluster) >= containerReuseLevel || findLevel(view.cluster, view.nodes()).level >= containerReuseLevel
+      supports(view.cluster, 'containerReuse') || supports(findLevel(view.cluster, view.nodes()), 'containerReuse')
     if (this.#isEnabled) for (const { id } of view.services()) this.#refresh(view, id)
   }
 

@@ -4,11 +4,10 @@
  * this manager does not know, so its new tasks are withheld until it has received its full task list.
  */
 
-import { levelOf } from '../../model/level.js'
+import { supports } from '../../model/capabilities.js'
+import { nodeSupports } from '../../model/level.js'
 import { taskId } from '../../model/tasks/task.js'
 import type { StoreView } from '../../protocol/store/view.js'
-
-const creationTimesLevel = 8
 
 export class ReusedIds {
   /** For each worker without creation times, the ids of the tasks that it had when the term began. */
@@ -18,9 +17,9 @@ export class ReusedIds {
   begin(view: StoreView): void {
     const nodes = [...view.nodes()]
     if (nodes.filter(({ role }) => role === 'manager').length !== 1) return
-    for (const { id, role, description } of nodes) {
-      const level = Math.min(levelOf(view.cluster), description?.software?.level ?? 1)
-      if (role === 'worker' && level < creationTimesLevel) this.#known.set(id, new Set(Array.from(view.tasksOfNode(id), taskId)))
+    for (const node of nodes) {
+      const hasTimes = supports(view.cluster, 'creationTimes') && nodeSupports(node, 'creationTimes')
+      if (node.role === 'worker' && !hasTimes) this.#known.set(node.id, new Set(Array.from(view.tasksOfNode(node.id), taskId)))
     }
   }
 

@@ -9,6 +9,7 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
+import { supports } from '../../model/capabilities.js'
 import { isNodeRejected } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
@@ -291,7 +292,7 @@ export class DispatcherTerm {
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     // Asks the worker to list the tasks that it could not observe. Below feature level 8 the heartbeat may pass a manager that
     // refuses the field.
-    const wantsObservation = levelOf(this.#deps.store.view().cluster) >= 8
+    const wantsObservation = supports(this.#deps.store.view().cluster, 'unobservedTasks')
     const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), usualMs, observation)
     // `fresh` makes the worker ping its drivers now, because a rollout is waiting for its report.
     const observe = this.watermarks.isAwaited(node) ? 'fresh' : 'recent'
@@ -390,8 +391,8 @@ export class DispatcherTerm {
       if (isOtherTask(task, report) || this.#reusedIds.isWithheld(node, id)) continue
       const update = { task: task.handle, ...storedPartOf(report) }
       // Older managers would skip a change of health, and their tables would diverge.
-      const level = isDelayed(task) || isDelayed(update) ? 5 : 3
-      const isHealthChange = levelOf(view.cluster) >= level && changesHealth(task, update)
+      const capability = isDelayed(task) || isDelayed(update) ? 'delayedStarts' : 'containers'
+      const isHealthChange = supports(view.cluster, capability) && changesHealth(task, update)
       if (canAdvance(task.observed, state) || isHealthChange) updates.push([task.handle, update])
     }
     return { updates, forget }

@@ -3,7 +3,7 @@
  * slots run steadily and need no attention. They are only counted, which keeps planning cheap for a large service.
  */
 
-import { levelOf } from '../../model/level.js'
+import { supports } from '../../model/capabilities.js'
 import type { Task } from '../../model/tasks/task.js'
 import { unusedParkedSlots } from './autoscale/parking.js'
 import { globalSlots } from './global.js'
@@ -31,7 +31,7 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, SlotLayo
   if (spec.mode.isGlobal || context.canary !== undefined) return yield* fullLayoutOf(context)
   const { resting, restless } = surveyOf(context)
   // Updates below feature level 3 derive their progress from all slots.
-  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* fullLayoutOf(context)
+  if (!supports(view.cluster, 'rollouts') && restless.length + resting.outdatedCount > 0) return yield* fullLayoutOf(context)
   const slotStates: SlotState[] = []
   yield* inSteps(restless, (number) => {
     const slotState = slotStateOf(context, slotAt(view, service.id, number))
@@ -44,7 +44,7 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, SlotLayo
 /** Reads every slot. It leads to the same plan as `layoutOf`. */
 export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, SlotLayout> {
   const { view, service, spec, nowMs } = context
-  const hasReplacements = levelOf(view.cluster) >= 3
+  const hasReplacements = supports(view.cluster, 'rollouts')
   const all: SlotState[] = []
   yield* inSteps(slotsOf(view, service.id), (slot) =>
     all.push(hasReplacements ? slotStateOf(context, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),

@@ -6,8 +6,7 @@
  */
 
 import { earlier } from '../../base/clock.js'
-import { levelOf } from '../../model/level.js'
-import { migrationStepsLevel } from '../../model/spec/migration.js'
+import { supports } from '../../model/capabilities.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
@@ -74,7 +73,7 @@ export function* planServices(
  */
 function* planDependenciesMet(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
-  if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || levelOf(view.cluster) < migrationStepsLevel)
+  if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || !supports(view.cluster, 'migrationSteps'))
     return
   const { specVersion } = service
   const spec = view.spec(id, specVersion)
@@ -125,7 +124,7 @@ export function* planService(
     moves,
     decision,
     surplus = [],
-  } = levelOf(view.cluster) < 3 ? steerWithoutRecord(context, layout) : yield* steer(context, layout, silence, traffic)
+  } = !supports(view.cluster, 'rollouts') ? steerWithoutRecord(context, layout) : yield* steer(context, layout, silence, traffic)
   const filler = new SlotFiller(context, silence, moves)
   for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
   yield* inSteps(layout.slotStates, (slotState) => filler.fill(slotState))

@@ -7,9 +7,10 @@ import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { releaseLevel } from '../../base/version.js'
+import { supports } from '../../model/capabilities.js'
 import { type ClusterRecord, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
 import { lostBinding } from '../../model/data/rebuild.js'
-import { dataOf, isPath, marksLevel, type VolumeBinding } from '../../model/data/volume.js'
+import { dataOf, isPath, type VolumeBinding } from '../../model/data/volume.js'
 import { unknownNode } from '../../model/legacy-text/markers.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import type { Access, NodeCertificate } from '../../model/nodes/access.js'
@@ -90,7 +91,7 @@ export class RestoredTables {
   #old: ClusterRecord | undefined
 
   constructor(head: Pick<BackupHeader, 'created' | 'index' | 'level'>, founder: RestoringManager) {
-    this.#locatesPaths = head.level >= marksLevel
+    this.#locatesPaths = supports(head, 'volumeMarks')
     this.#firstManager = founder
     this.#jump = indexJump(head, founder.nowMs)
     this.#index = head.index + this.#jump + 1

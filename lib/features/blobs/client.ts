@@ -3,7 +3,8 @@
 import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
-import { blobsLevel, shortDigest } from '../../model/data/blob.js'
+import { levelFor } from '../../model/capabilities.js'
+import { shortDigest } from '../../model/data/blob.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/data/blobs.js'
@@ -50,7 +51,7 @@ export function uploadBlobs(
 export function failureOf(what: string): (cause: unknown) => never {
   return (cause) => {
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {
-      const message = `${what}: this needs every manager to support feature level ${blobsLevel}; upgrade the managers, then try again`
+      const message = `${what}: this needs every manager to support feature level ${levelFor('blobs')}; upgrade the managers, then try again`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
     }
     throw cause instanceof SkeinError ? new SkeinError(cause.code, `${what}: ${cause.message}`, cause.detail, { cause }) : cause

@@ -21,9 +21,9 @@ import {
   type CacheResponse,
   type CacheResult,
   type CacheResults,
-  cacheLevel,
   isScan,
 } from '../../model/apps/cache.js'
+import { levelFor, supports } from '../../model/capabilities.js'
 import { busyPauseMs, type CallHead } from '../../protocol/contract/call.js'
 import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 
@@ -168,7 +168,7 @@ export class CacheBatcher {
       if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
       // If only a relaying worker is old, the leader may hold entries, and a delete must not appear to succeed.
       const version = request.ops.every(mayMiss) ? 0 : (await caller.call('kv.list', { prefix: unusedPrefix }, head)).version
-      if ((await this.#levelSince(version, head)) >= cacheLevel) throw error
+      if (supports(await this.#levelSince(version, head), 'cache')) throw error
       return { results: request.ops.map(() => null) }
     }
   }
@@ -190,7 +190,7 @@ export class CacheBatcher {
   #warnOfLevel(): undefined {
     if (this.#hasWarned) return
     this.#hasWarned = true
-    this.#deps.logger.warn({ level: cacheLevel }, 'the cache stores nothing until all managers are upgraded')
+    this.#deps.logger.warn({ level: levelFor('cache') }, 'the cache stores nothing until all managers are upgraded')
   }
 
   #onTick(): void {

@@ -6,8 +6,8 @@ import { makeId } from '../../base/ids.js'
 import { setImmediate } from '../../base/timers.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import { cacheBytesRange, cacheLevel, isScan } from '../../model/apps/cache.js'
-import { levelOf } from '../../model/level.js'
+import { cacheBytesRange, isScan } from '../../model/apps/cache.js'
+import { levelFor, supports } from '../../model/capabilities.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
 import type { cacheMethods } from '../../protocol/contract/apps/cache.js'
 import { levelReached } from '../../protocol/store/level-reached.js'
@@ -27,7 +27,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   let current: TermCache | undefined
   let scans = Promise.resolve()
   const cacheBytes = (): number => store.view().cluster?.cacheBytes ?? cacheBytesRange.usual
-  const isOn = (): boolean => levelOf(store.view().cluster) >= cacheLevel
+  const isOn = (): boolean => supports(store.view().cluster, 'cache')
   const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
   const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
   /**
@@ -50,7 +50,8 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
     'cache.batch': async (batch, { namespace, deadlineMs }) => {
       const term = deps.term()
       // A new cluster reaches the required feature level within moments. If it does not, every result is null.
-      if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
+      if (!isOn())
+        await levelReached(store, [{ what: 'cache', level: levelFor('cache') }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
       await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))
       if (batch.ops.some(isScan)) await awaitScanTick()

@@ -7,7 +7,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { notifyListener } from '../../base/user-code.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
-import { blobsLevel } from '../../model/data/blob.js'
+import { supports } from '../../model/capabilities.js'
 import { dockerHub } from '../../model/data/image.js'
 import type { SavedBuild } from '../../model/data/image-build.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -93,7 +93,7 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
       registries,
       settings: { ...settings, dockerfile } as MethodParams<'builds.start'>['settings'],
       // If the cluster's feature level allows it, ask for the image to be kept in the built-in registry.
-      ...(level >= blobsLevel && { store: true }),
+      ...(supports(level, 'blobs') && { store: true }),
     },
     step,
   )

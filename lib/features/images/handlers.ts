@@ -11,9 +11,8 @@ import { rejectDisallowedBuild } from '../../control/manager/api/namespace-polic
 import { idFrom } from '../../control/manager/api/object-id.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
-import { blobsLevel } from '../../model/data/blob.js'
 import { loginIdOf, loginScopeOf, parseImage, parseRegistry } from '../../model/data/image.js'
-import { nodeLevelOf } from '../../model/level.js'
+import { nodeSupports } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { type Task, taskStateRank } from '../../model/tasks/task.js'
@@ -77,7 +76,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
       const node = builderOf(engines.nodes([], undefined, owner), requested)
       const build = idFrom(requestId)
       const last = lastBuild(store.view(), namespace, settings.image)
-      const isStored = mayStore && !push && nodeLevelOf(node) >= blobsLevel
+      const isStored = mayStore && !push && nodeSupports(node, 'blobs')
       // `store` keeps the result in the built-in registry. `helped` lists the registries for which the node may use its
       // credential helpers.
       const order = {

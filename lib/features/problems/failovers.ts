@@ -6,8 +6,8 @@
 import { hourMs } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
+import { supports } from '../../model/capabilities.js'
 import type { StoredEvent } from '../../model/event.js'
-import { levelOf } from '../../model/level.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
 const failover = { kind: 'leader', action: 'failed-over', detail: 'elected without a handover' } as const
@@ -25,7 +25,7 @@ export function recordFailovers({ raft, store, node, logger, observeLeader }: Fe
     hadLeader ||= event.leader !== 0
   })
   observeLeader((leader) => {
-    if (leader !== node || !hasLostLeader || levelOf(store.view().cluster) < 7) return
+    if (leader !== node || !hasLostLeader || !supports(store.view().cluster, 'failoverEvents')) return
     const events = [{ ...failover, name: store.view().node(node)?.name ?? node }]
     store
       .submit([{ op: 'events.add', events }], { by: 'leader' })

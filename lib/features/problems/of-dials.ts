@@ -11,8 +11,8 @@ import {
   recovered,
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
-import { nodeLevelOf } from '../../model/level.js'
-import { closedPortRemedy, dialLevel } from '../../model/nodes/dials.js'
+import { nodeLacks } from '../../model/level.js'
+import { closedPortRemedy } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'
 import { ifLagging } from './of-overload.js'
 
@@ -52,5 +52,5 @@ export const endOfDial: ResolutionCheck = (context, id) =>
 
 /** Managers must be reachable. So must workers of older releases, which cannot open tunnels themselves. */
 function mustBeDialled(node: Node): boolean {
-  return node.role === 'manager' || (node.address !== '' && nodeLevelOf(node, dialLevel) < dialLevel)
+  return node.role === 'manager' || (node.address !== '' && nodeLacks(node, 'dials'))
 }

@@ -1,11 +1,10 @@
 /** What `skein why` prints about the options that may answer a request before a task gets it. Pure. */
 
-import { nodeLevelOf } from '../../model/level.js'
+import { nodeLacks } from '../../model/level.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
-import { routeOptionFields } from '../../model/traffic/route-option-fields.js'
 import { isOutsideCluster, type RateLimit, resolveRateLimit } from '../../model/traffic/route-options.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 import type { OwnedRoute } from '../../protocol/store/resources/service/http-routes.js'
@@ -31,8 +30,7 @@ export function optionSteps(
 function evaluateRateLimit(view: StoreView, limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
   const message = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
-  const { level } = routeOptionFields.rateLimit
-  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLevelOf(node, level) < level)
+  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLacks(node, 'rateLimits'))
   if (older.length === 0) return step(message)
   return step(
     `${message}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,

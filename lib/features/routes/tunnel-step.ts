@@ -1,8 +1,8 @@
 /** The step of `skein why URL` that tests the tunnels from the nodes that receive a request to the nodes that run its tasks. */
 
 import type { NodeProxies, NodeProxyResponse } from '../../control/manager/proxies.js'
-import { nodeLevelOf } from '../../model/level.js'
-import { dialLevel, dialRemedy } from '../../model/nodes/dials.js'
+import { nodeSupports } from '../../model/level.js'
+import { dialRemedy } from '../../model/nodes/dials.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
 import { isLagging, type LoadSignals, overloadRemedy } from '../../model/nodes/overload.js'
@@ -31,7 +31,7 @@ export async function tunnelSteps(
   const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
   const sendProbe = async (from: Node, to: Node): Promise<NodeProxyResponse> => {
     if (from.id === to.id) return { node: from }
-    if (nodeLevelOf(from) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
+    if (!nodeSupports(from, 'dials')) return { node: from, problem: 'it runs an older release', isUnknown: true }
     return await proxies.call(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
   }
   const probes = await Promise.all(

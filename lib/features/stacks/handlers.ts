@@ -12,19 +12,12 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { forecastOf } from '../../control/manager/api/present/end-state.js'
 import { type CommandWriter, callerName } from '../../control/manager/api/writer.js'
+import { levelFor, supports } from '../../model/capabilities.js'
 import { truncateEventText } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
-import { isScheduled, migrationStepsLevel } from '../../model/spec/migration.js'
+import { isScheduled } from '../../model/spec/migration.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import {
-  fencesLevel,
-  isClaimed,
-  isRestorable,
-  lastRestorable,
-  type Release,
-  releaseResultsLevel,
-  releasesLevel,
-} from '../../model/stacks/release.js'
+import { isClaimed, isRestorable, lastRestorable, type Release } from '../../model/stacks/release.js'
 import { rejectPartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { imageText } from '../../model/stacks/retained-service.js'
@@ -62,8 +55,8 @@ export function releaseHandlers(
         ref: stack,
       })
     const level = levelOf(view().cluster)
-    if (level >= releasesLevel) return found
-    const message = `the history of a stack needs feature level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
+    if (supports(level, 'releases')) return found
+    const message = `the history of a stack needs feature level ${levelFor('releases')}, and the cluster is at level ${level}; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   const numberOf = (of: StackIdentity, id: string) =>
@@ -170,7 +163,7 @@ export function releaseHandlers(
     // Records a deploy's stage or outcome. A report with `place` takes or renews the claim, and returns the release's number.
     'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
-      const ofError = code !== undefined && levelOf(view().cluster) >= releaseResultsLevel && { code }
+      const ofError = code !== undefined && supports(view().cluster, 'releaseResults') && { code }
       const verdict = outcome && { verdict: { outcome, reason: truncateEventText(reason), ...ofError } }
       if (report.place !== undefined) await awaitTurn(report, context)
       await submit([{ op: 'release.report', ...report, ...verdict }], context)
@@ -180,7 +173,7 @@ export function releaseHandlers(
     'releases.forget': async ({ stack }, context) =>
       await once(context, async () => {
         const of = stackIn(stack, context)
-        if (levelOf(view().cluster) >= fencesLevel)
+        if (supports(view().cluster, 'releaseFences'))
           await submit([{ op: 'release.forget', ...of, by: callerName(view(), context) }], context)
         else if (view().releasesOf(of).length > 0) await submit([{ op: 'release.forget', ...of }], context)
       }),
@@ -195,8 +188,11 @@ export function releaseHandlers(
 export function restorationOps(view: StoreView, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const stack = spec.labels?.[stackLabel]
   const level = levelOf(view.cluster)
-  const concernsJobs = level >= 7 && ((spec.mode?.job ?? spec.dependsOn) !== undefined || runsOnce(spec)) && !isScheduled(spec)
-  const awaitsEachRun = level >= migrationStepsLevel && spec.dependsOn !== undefined && isScheduled(spec)
+  const concernsJobs =
+    supports(level, 'jobRestoration') &&
+    ((spec.mode?.job ?? spec.dependsOn) !== undefined || runsOnce(spec)) &&
+    !isScheduled(spec)
+  const awaitsEachRun = supports(level, 'migrationSteps') && spec.dependsOn !== undefined && isScheduled(spec)
   if (stack === undefined || (spec.preDeploy === undefined && !concernsJobs && !awaitsEachRun)) return []
   const releases = view.releasesOf({ stack, namespace })
   const { stage, rollbackTo } = releases.at(-1) ?? {}

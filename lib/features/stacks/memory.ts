@@ -5,8 +5,8 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { Workflow } from '../../control/client/workflow.js'
+import { levelFor } from '../../model/capabilities.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { retainedServicesLevel } from '../../model/stacks/retained-service.js'
 import type { StackMemory } from '../../protocol/contract/data/stack-memory.js'
 import { isBelowLevel } from './deploy/read-site.js'
 import { withoutHistory } from './releases.js'
@@ -29,7 +29,7 @@ export async function prepareImages(
 
 /** @param what The feature that needs the memory. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function rejectWithoutMemory(flow: Workflow, what: string): Promise<void> {
-  if (!(await isBelowLevel(flow, retainedServicesLevel))) return
-  const message = `${what} needs feature level ${retainedServicesLevel}; upgrade the managers (skein level show); nothing was changed`
+  if (!(await isBelowLevel(flow, 'retainedServices'))) return
+  const message = `${what} needs feature level ${levelFor('retainedServices')}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

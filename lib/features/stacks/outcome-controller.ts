@@ -5,8 +5,7 @@
 
 import { type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import { levelOf } from '../../model/level.js'
-import { releaseResultsLevel } from '../../model/stacks/release.js'
+import { supports } from '../../model/capabilities.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { evaluateRelease } from './release-result.js'
 
@@ -20,7 +19,7 @@ export function releaseOutcomeController(deps: FeatureDeps): ControllerLoop {
     gatherMs,
     subscribe: (wake) => [store.onWrite(['release', 'service'], () => wake())],
     async round({ view, submit }) {
-      if (levelOf(view.cluster) < releaseResultsLevel) return
+      if (!supports(view.cluster, 'releaseResults')) return
       // `written` means that all changes of the release are stored, so its outcome depends only on whether its services come up.
       const open = [...view.releases()].filter(({ stage, outcome }) => stage === 'written' && outcome !== 'succeeded')
       for (const release of open) {

@@ -10,16 +10,10 @@
 import type { ErrorCode } from '../../base/errors.js'
 import { presentService } from '../../control/manager/api/present/present.js'
 import { slotAt } from '../../control/orchestrator/slots.js'
+import { supports } from '../../model/capabilities.js'
 import { truncateEventText } from '../../model/event.js'
-import { levelOf } from '../../model/level.js'
 import type { Service } from '../../model/spec/service.js'
-import {
-  isClaimed,
-  type Release,
-  type ReleasedService,
-  type ReleaseOutcome,
-  releaseResultsLevel,
-} from '../../model/stacks/release.js'
+import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
 import { nextStep } from '../../model/stacks/release-run.js'
 import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
@@ -45,7 +39,7 @@ export function finalReleaseResult(
     evaluated.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : evaluated
   // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
   const isRestorable = result.outcome !== 'succeeded' && hasRestoredServices(view, release, nowMs)
-  if (levelOf(view.cluster) < releaseResultsLevel) return isRestorable ? { outcome: 'succeeded', reason: '' } : result
+  if (!supports(view.cluster, 'releaseResults')) return isRestorable ? { outcome: 'succeeded', reason: '' } : result
   return { ...result, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
 }
 

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { isSkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import type { Workflow } from '../../control/client/workflow.js'
-import { submissionLevel } from '../../model/stacks/release-run.js'
+import { supports } from '../../model/capabilities.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
@@ -55,7 +55,7 @@ export function withoutHistory(error: unknown): undefined {
 }
 
 export async function leaderRunsReleases(flow: Workflow): Promise<boolean> {
-  return (await levelOfCluster(flow, flow.call)) >= submissionLevel
+  return supports(await levelOfCluster(flow, flow.call), 'submittedReleases')
 }
 
 /** The cluster's feature level: the set of features that all its managers support. */

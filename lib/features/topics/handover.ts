@@ -7,9 +7,8 @@
 import { pause } from '../../base/pause.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { type BacklogPage, fromPages, type LabelledBacklog, toPages } from '../../model/apps/backlog-pages.js'
-import { handoverLevel } from '../../model/apps/topic.js'
 import type { BacklogItem } from '../../model/apps/topic-backlog.js'
-import { levelOf } from '../../model/level.js'
+import { supports } from '../../model/capabilities.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 
 /** What a leader keeps in memory for its subscribers. */
@@ -112,7 +111,7 @@ export class BacklogHandover<State extends Backlogs> {
 
   /** Whether all managers support handovers, according to the cluster's feature level. */
   get #hasLevel(): boolean {
-    return levelOf(this.#deps.store.view().cluster) >= handoverLevel
+    return supports(this.#deps.store.view().cluster, 'topicHandover')
   }
 
   #current(): OwnTerm<State> {

@@ -9,11 +9,11 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
+import { supports } from '../../model/capabilities.js'
 import { isCopyVolume } from '../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../model/data/mount.js'
 import { isSlotVolume, withoutEngineName } from '../../model/data/slot-volume.js'
 import {
-  acceptedWritersLevel,
   clusterLabel,
   dataOf,
   describeData,
@@ -26,7 +26,6 @@ import {
   unscopedData,
   volumesOf,
 } from '../../model/data/volume.js'
-import { levelOf } from '../../model/level.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -292,7 +291,7 @@ async function bindingFor(
   const isConfirmed =
     volumeOwnerOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, inspection.mark)
   if (!isConfirmed) return { ...bind, mark: inspection.mark, awaits: 'writers' }
-  const acceptsWriters = !empty && inspection.writers.length > 0 && levelOf(store.view().cluster) >= acceptedWritersLevel
+  const acceptsWriters = !empty && inspection.writers.length > 0 && supports(store.view().cluster, 'acceptedWriters')
   return { ...bind, mark: inspection.mark, ...(acceptsWriters && { acceptsWriters }) }
 }
 

@@ -3,8 +3,8 @@ import { type ControllerRound, controllerLoop } from '../../control/manager/cont
 import { isOrdinary } from '../../control/manager/controllers/health.js'
 import type { Controller } from '../../control/manager/controllers/leadership.js'
 import { lookUpMs, type NodeEngines } from '../../control/manager/engines/engines.js'
-import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/data/volume.js'
-import { nodeLevelOf } from '../../model/level.js'
+import { isPath, sourceOf, unseenMark } from '../../model/data/volume.js'
+import { nodeSupports } from '../../model/level.js'
 import type { Op } from '../../protocol/store/command.js'
 import { boundVolumesOfTask, hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 
@@ -32,7 +32,7 @@ export function volumeController(deps: ControlDeps): Controller {
     },
     gatherMs: firstPauseMs,
     async round(round) {
-      const nodes = engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
+      const nodes = engines.nodes().filter((node) => nodeSupports(node, 'volumeMarks'))
       // A node that fails is asked again in the next round.
       const work = nodes.map(({ id }) => markData(engines, id, round))
       const results = await Promise.allSettled(work)

@@ -3,8 +3,8 @@
  * unit is unchanged, so nothing restarts.
  */
 import { isSkeinError } from '../../base/errors.js'
+import { supports } from '../../model/capabilities.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
-import { routedLevel } from '../../model/routed/network.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { InspectedServer } from './inspect.js'
@@ -14,7 +14,7 @@ import { serverPaths } from './unit.js'
 
 export async function hasRoutedNetwork(client: Client): Promise<boolean> {
   const { level = 1 } = await client.clusterStatus()
-  if (level < routedLevel) return false
+  if (!supports(level, 'routedNetworks')) return false
   const { items } = await client
     .namespace(allNamespaces)
     .networks.list()

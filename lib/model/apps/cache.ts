@@ -1,9 +1,7 @@
 /**
- * The limits and wire messages of the key-value cache for apps, which the leader keeps in memory. `cacheLevel` is the feature
- * level that it needs: the version of the feature set that all managers support. See docs/guides/cache.md.
+ * The limits and wire messages of the key-value cache for apps, which the leader keeps in memory. It needs the capability
+ * `cache`. See docs/guides/cache.md.
  */
-
-export const cacheLevel = 8
 
 /** The setting `cacheBytes`. The smallest cache still holds the largest value. */
 export const cacheBytesRange = { least: 2 * 1024 ** 2, usual: 64 * 1024 ** 2, most: 1024 ** 3 } as const
@@ -39,7 +37,7 @@ export interface KeyPage {
   readonly next?: KeyCursor
 }
 
-/** Null is a miss, and the result of every operation below `cacheLevel`. */
+/** Null is a miss, and the result of every operation without the capability `cache`. */
 export interface CacheResults {
   readonly get: Uint8Array | null
   readonly reserve: Uint8Array | string | null
@@ -74,7 +72,7 @@ export interface CacheBatch {
 export interface CacheResponse {
   /** The results of the first operations. The others have not run, because the response is full or a `set` had no valid permit. */
   readonly results: readonly CacheResult[]
-  /** Absent below `cacheLevel`. */
+  /** Absent without the capability `cache`. */
   readonly pass?: string
 }
 

@@ -4,12 +4,6 @@
  */
 import { isName, type JobPolicy } from './queue.js'
 
-/**
- * The feature level (the version of the feature set that all managers support) that job schedules, progress, logs and events
- * need.
- */
-export const jobSchedulesLevel = 8
-
 /** The maximum number of schedules in one namespace. */
 export const schedulesMax = 100_000
 /** Leaves room for the due time in the ids of its jobs. */

@@ -36,9 +36,6 @@ export interface LeaseRecord extends InNamespace {
   readonly mayBlock?: true
 }
 
-/** The feature level that announced stops, job reservations and promotion need. */
-export const handBackLevel = 8
-
 /** How long the queue jobs of an expired lease stay reserved for their holder, before other workers may take them. */
 export const reserveMs = {
   /** A manager that still accepts connections is probably blocked by a handler. The job would block the next manager too. */

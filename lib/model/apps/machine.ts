@@ -44,9 +44,6 @@ export interface MachineRecord extends InNamespace {
   readonly digest?: MachineDigest
 }
 
-/** The feature level (the version of the feature set that all managers support) that digests and code versions need. */
-export const digestLevel = 5
-
 /** A digest of the outcome of the commands after `from` up to `to`, computed by the manager that acknowledged them. */
 export interface MachineDigest {
   readonly from: number

@@ -1,10 +1,8 @@
 /**
  * Batching of key-value puts. A client numbers the request ids of its puts, as `PREFIX~NUMBER`. Puts with consecutive ids that
  * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item. Runs are used once
- * all managers support the feature level `putRunsLevel`.
+ * all managers support the capability `putRuns`.
  */
-
-export const putRunsLevel = 8
 
 /** The number of ids per prefix. It bounds the runs that a lookup has to search. */
 export const numbersPerPrefix = 256

@@ -7,9 +7,6 @@
 import { dayMs } from '../../base/clock.js'
 import type { InNamespace } from '../tenants/namespace.js'
 
-/** The feature level needed for cancelling and replacing jobs, rate limits, stack traces and late successes. */
-export const jobControlLevel = 6
-
 /** The states of a job in a queue. */
 export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
 /** The state of a job. A `blocked` job waits for an earlier job of its group. A `dead` job has failed permanently. */
@@ -28,9 +25,6 @@ export interface QueueTotals {
   /** Jobs that failed permanently. */
   readonly dead: number
 }
-
-/** The feature level from which jobs have `addedIn`, and skipped schedule times are counted for alerts and metrics. */
-export const jobHistoryLevel = 9
 
 export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs', 'rateMax', 'rateWindowMs'] as const
 
@@ -112,7 +106,7 @@ export interface JobRecord {
   readonly addedAtMs: number
   /**
    * The index of the command that added it, which tells it from other jobs with its id. The replacement of an unfinished job
-   * inherits this. 0 for a job from a backup, or from below `jobHistoryLevel`.
+   * inherits this. 0 for a job from a backup, or from before the capability `jobHistory`.
    */
   readonly addedIn: number
   readonly state: QueueJobState

@@ -1,4 +1,6 @@
 /** The wire format and limits of pub/sub topics. The leader keeps a backlog of recent messages, which subscribers long-poll. */
+
+import { levelFor } from '../capabilities.js'
 import type { NamespaceRef } from '../tenants/namespace.js'
 
 export const messageBytesMax = 1024 * 1024
@@ -6,7 +8,7 @@ export const messageBytesMax = 1024 * 1024
 /** The limit before feature level 8. Subscribers of earlier releases cannot decode a larger message. */
 export const smallMessageBytesMax = 64 * 1024
 
-export const largeMessages = { what: 'a message over 64 KiB', level: 8 } as const
+export const largeMessages = { what: 'a message over 64 KiB', level: levelFor('largeMessages') } as const
 
 export function isLarge({ data }: Pick<SentMessage, 'data'>): boolean {
   return data.length > smallMessageBytesMax
@@ -32,9 +34,6 @@ export const tenantsBacklogBytesMax = 64 * 1024 * 1024
 
 /** The leader answers a waiting poll after this time at the latest. */
 export const pollMs = 20_000
-
-/** The feature level from which a leader hands its recent messages and queue events over to its successor. */
-export const handoverLevel = 9
 
 /** A leader numbers the messages of a namespace from 1, unless it continues its predecessor's after a handover. */
 export interface TopicPosition {

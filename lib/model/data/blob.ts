@@ -1,13 +1,12 @@
 /**
  * A blob is an image layer, an image configuration or uploaded files, stored on nodes and identified by its digest. The Raft log
- * records only the metadata and which nodes hold a replica, never the bytes. Blobs need all managers to support the feature level
- * `blobsLevel`.
+ * records only the metadata and which nodes hold a replica, never the bytes. Blobs need all managers to support the capability
+ * `blobs`.
  */
 
 import type { TaskTemplate } from '../spec/service.js'
 import type { InNamespace } from '../tenants/namespace.js'
 
-export const blobsLevel = 5
 export const blobDigestForm = /^sha256:[0-9a-f]{64}$/
 export const expectedBlobDigest = 'sha256: and 64 hexadecimal digits'
 export const blobBytesMax = 32 * 1024 ** 3

@@ -8,8 +8,6 @@ import { type Scoped, scopeOf } from '../tenants/scope.js'
 import { blobDigestForm } from './blob.js'
 import type { FilesMount } from './mount.js'
 
-export const filesLevel = 5
-
 export interface FilesLimit {
   readonly bytesMax: number
   /** Files, directories and links. */

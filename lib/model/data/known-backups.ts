@@ -11,9 +11,6 @@ import type { BackupHistory, KnownBackup } from './off-site.js'
 /** Twice the number of backups that the default retention keeps. Each entry stores a checksum for every volume. */
 const knownMax = 30
 
-/** From this feature level on, the newest backup of each bound volume stays on record, however old it is. */
-export const lastCopiesLevel = 9
-
 /**
  * Identifies a volume in a backup's record. It is a checksum of the name of the volume's binding (the record of its node), not of
  * its data.

@@ -82,8 +82,6 @@ export interface BackupHistory {
   readonly withoutPipefail?: readonly string[]
 }
 
-export const pipefailLevel = 8
-
 export const scheduleId = 'backup schedule'
 export const scheduleDefaults = { cron: '0 3 * * *', keep: { last: 3, daily: 7, weekly: 4 } } as const
 

@@ -19,9 +19,6 @@ export interface RestorePoint {
   readonly pausedMs?: number
 }
 
-/** From this feature level on, the cluster records its backups, pauses, shortages of space, and the VOLUME paths of images. */
-export const restorePointsLevel = 7
-
 /** A pause of this length raises an alert, because clients and health checks begin to time out. */
 export const longPauseMs = 5_000
 

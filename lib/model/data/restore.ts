@@ -2,13 +2,12 @@
  * Helpers for restoring a volume over existing data. Such a restore has steps called legs: `fetch` brings the snapshot to the
  * node, `save` takes an undo snapshot of the current data, and `write` overwrites that data. After a failure or cancellation,
  * `revert` writes the undo snapshot back. A `Transfer` is the restore's replicated record. Legs need all managers to support the
- * feature level `safeguardsLevel`.
+ * capability `restoreSafeguards`.
  */
 
 import { ageText, type RestoreLeg, type RestoreSafeguards, type Transfer } from './transfer.js'
 import { shellName } from './volume.js'
 
-export const safeguardsLevel = 6
 /**
  * How long the undo snapshot is kept. A wrong restore is often noticed only the next morning. A longer time would use more disk
  * space that no quota counts.

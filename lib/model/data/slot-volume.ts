@@ -10,9 +10,6 @@ import { createHash } from 'node:crypto'
 import { dayMs } from '../../base/clock.js'
 import { type Scoped, scopeOf } from '../tenants/scope.js'
 
-/** From this feature level on, the leader chooses these volumes, and retires them instead of deleting them. */
-export const slotVolumesLevel = 8
-
 export const slotVolumeKinds = ['image', 'anonymous', 'compose-anonymous'] as const
 export type SlotVolumeKind = (typeof slotVolumeKinds)[number]
 

@@ -13,12 +13,3 @@ export interface VolumeBackup {
 }
 
 export const backupDefaults = { keep: 3, timeoutMs: 300_000 } as const
-
-/**
- * From this feature level on (the version of the feature set that all managers support), a cluster with one Docker engine keeps
- * scheduled snapshots on the same node as their data.
- */
-export const localSnapshotsLevel = 8
-
-/** From this feature level on, snapshots and off-site backups can be pinned. An older leader would delete them. */
-export const pinsLevel = 8

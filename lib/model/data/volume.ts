@@ -14,9 +14,6 @@ import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
 import type { Mount, VolumeMount } from './mount.js'
 import { type AutomaticBinding, isSlotVolume, slotVolumeOf, withoutEngineName } from './slot-volume.js'
 
-/** From this feature level on, host paths get bindings too, and bindings have `mark` and `awaits`. */
-export const marksLevel = 5
-
 /** The label by which a volume names the cluster that created it. */
 export const clusterLabel = 'skein.cluster'
 
@@ -55,8 +52,6 @@ export interface VolumeBinding {
   /** Set for a slot's own volume that nobody has bound. Backups, scheduled snapshots and quotas of bindings leave it out. */
   readonly automatic?: AutomaticBinding
 }
-
-export const acceptedWritersLevel = 8
 
 /** The mark of a path that the engine has, but that its peer cannot see. */
 export const unseenMark = 'unseen'

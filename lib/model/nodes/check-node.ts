@@ -4,6 +4,7 @@
  */
 
 import type { GenericSchema } from 'valibot'
+import { supports } from '../capabilities.js'
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
 import { checkSchema, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'
 import { genericCountsSchema } from './generic.js'
@@ -81,15 +82,15 @@ export function checkNodeDescription(value: unknown, path = 'description'): Node
 /** The description without the fields that were added after this feature level. */
 export function descriptionAtLevel(description: NodeDescription, level: number): NodeDescription {
   const { driverStatus, driverAbilities: _abilities, generic: _generic, ...oldest } = description
-  const known = level >= 5 ? description : oldest
-  if (driverStatus === undefined || level < 3) return known
+  const known = supports(level, 'driverAbilities') ? description : oldest
+  if (driverStatus === undefined || !supports(level, 'containers')) return known
   const statuses = Object.entries(driverStatus).map(([name, status]) => [name, statusAtLevel(status, level)] as const)
   return { ...known, driverStatus: Object.fromEntries(statuses) }
 }
 
 function statusAtLevel(status: DriverStatus, level: number): DriverStatus {
-  if (level >= 9) return status
+  if (supports(level, 'setAsideContainers')) return status
   const { setAside: _setAside, ...older } = status
   const { warning: _warning, ...oldest } = older
-  return level >= 6 ? older : oldest
+  return supports(level, 'driverWarnings') ? older : oldest
 }

@@ -5,9 +5,6 @@
 import { listOf } from './host-measures.js'
 import type { Node } from './node.js'
 
-/** From this feature level on, a node dials on request and opens its own tunnels. */
-export const dialLevel = 6
-
 /** The result of one node's attempt to open a new link to another. Nodes are named by id. */
 export interface DialResult {
   readonly from: string

@@ -1,8 +1,5 @@
 /** What the cluster records about the disk of a node. */
 
-/** From this feature level on, volume sizes are recorded, and the list of snapshots is kept in step with the Docker engines. */
-export const disksLevel = 6
-
 export interface DataSize {
   /** The name under which the cluster tracks the data (its binding), or the Docker name of an untracked volume. */
   readonly name: string

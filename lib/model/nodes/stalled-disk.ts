@@ -2,9 +2,6 @@
 
 import { listOf, stalledAfterMs } from './host-measures.js'
 
-/** The feature level (the version of the feature set that all managers support) from which node records have `isStalled`. */
-export const stalledLevel = 9
-
 /** True if a pending disk write has waited (`writeAgeMs`) for too long. */
 export function isStalled(load: { readonly writeAgeMs?: number } | undefined): boolean {
   return (load?.writeAgeMs ?? 0) >= stalledAfterMs

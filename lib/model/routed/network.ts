@@ -7,8 +7,6 @@ import { type EngineNetwork, separatesContainers } from '../traffic/network.js'
 import { parseSubnet, type Subnet } from '../traffic/subnet.js'
 import { invalidSpecError } from '../validate.js'
 
-export const routedLevel = 9
-
 /** It holds 256 networks, and does not overlap the pools of ordinary networks. */
 export const defaultRoutedPool = '10.192.0.0/12'
 /** The number of addresses in a subnet from the pool, which is a /20. */

@@ -6,9 +6,6 @@
 import { resolveDependency } from './order.js'
 import type { ServiceSpec } from './service.js'
 
-/** From this feature level, a stack deploy waits for its migrations before it updates the services that depend on them. */
-export const migrationStepsLevel = 8
-
 export function awaitsCompletion({ dependsOn = [] }: Pick<ServiceSpec, 'dependsOn'>, name: string): boolean {
   return dependsOn
     .map(resolveDependency)

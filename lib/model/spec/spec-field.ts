@@ -3,6 +3,8 @@
  * default, effect on running tasks, and feature level: the version of skein's feature set that introduced it. The types make a
  * missing row a compile error.
  */
+
+import { isFirstLevel } from '../capabilities.js'
 import type { TenantRule } from '../tenants/tenant.js'
 import { object, optional, type Schema } from '../validate.js'
 
@@ -93,6 +95,7 @@ type Defaulted<Rows, Input> = Omit<Input, OfLevelOne<Rows>> & {
  */
 export function withDefaults<Rows extends SpecFields, Input extends object>(rows: Rows, input: Input): Defaulted<Rows, Input> {
   const filled = { ...input } as Record<string, unknown>
-  for (const [name, row] of Object.entries(rows)) if (row.level === 1 && filled[name] === undefined) filled[name] = row.default
+  for (const [name, row] of Object.entries(rows))
+    if (isFirstLevel(row.level) && filled[name] === undefined) filled[name] = row.default
   return filled as Defaulted<Rows, Input>
 }

@@ -7,8 +7,8 @@
 import { posix } from 'node:path'
 import { dayMs } from '../../base/clock.js'
 import { releaseLevel } from '../../base/version.js'
+import { levelFor } from '../capabilities.js'
 import type { MountBackup } from '../data/backup-mode.js'
-import { slotVolumesLevel } from '../data/slot-volume.js'
 import { isWildcard } from '../traffic/http-route.js'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
@@ -24,18 +24,19 @@ export interface NewestField {
 export function newestFieldOf(spec: ServiceSpec): NewestField {
   const newest = newestIn(spec, specFields)
   // Older managers refuse a longer delay.
-  if ((spec.restart?.delayMs ?? 0) > dayMs) return { path: 'a restart delay above 24 hours', level: Math.max(newest.level, 9) }
+  if ((spec.restart?.delayMs ?? 0) > dayMs)
+    return { path: 'a restart delay above 24 hours', level: Math.max(newest.level, levelFor('longRestartDelays')) }
   // Older managers do not track an image's VOLUME or an anonymous volume for backups.
   if (Array.isArray(spec.backupModes) && spec.backupModes.some((setting) => isOfSlotVolume(spec, setting)))
-    return { path: 'a backup mode without a named volume', level: Math.max(newest.level, slotVolumesLevel) }
-  if (newest.level > 5) return newest
+    return { path: 'a backup mode without a named volume', level: Math.max(newest.level, levelFor('slotVolumes')) }
   // Older managers refuse mounts without an image.
-  if (spec.task?.image === undefined && spec.task?.mounts?.length) return { path: 'task.mounts', level: 5 }
+  if (spec.task?.image === undefined && spec.task?.mounts?.length)
+    return newerOf(newest, { path: 'task.mounts', level: levelFor('processMounts') })
   // Older managers refuse a wildcard by ACME.
   if (Array.isArray(spec.routes) && spec.routes.some((route) => route?.tls === 'acme' && isWildcard(route.host)))
-    return { path: 'routes.tls for a wildcard', level: 5 }
+    return newerOf(newest, { path: 'routes.tls for a wildcard', level: levelFor('acmeWildcards') })
   // The mode 'global' has a level of its own.
-  return typeof spec.mode === 'string' && newest.level < 3 ? { path: 'mode', level: 3 } : newest
+  return typeof spec.mode === 'string' ? newerOf({ path: 'mode', level: levelFor('containers') }, newest) : newest
 }
 
 /** The level that all managers must understand before this spec is stored. */
@@ -52,6 +53,11 @@ export function levelOfTaskFields(resolved: ResolvedServiceSpec['task']): number
 function isOfSlotVolume({ task }: ServiceSpec, { target, mode }: MountBackup): boolean {
   const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
   return mode !== 'skip' && (mount === undefined || (mount.type === 'volume' && mount.source === undefined))
+}
+
+/** The field with the higher level, or `b` if the levels are equal. */
+function newerOf(a: NewestField, b: NewestField): NewestField {
+  return a.level > b.level ? a : b
 }
 
 function newestIn(value: unknown, table: Readonly<Record<string, FieldMetadata>>): NewestField {

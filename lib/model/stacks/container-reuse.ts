@@ -11,8 +11,6 @@ import type { ResolvedServiceSpec } from '../spec/service.js'
 import { withServiceValues } from '../tasks/task-templates.js'
 import { modeOfService } from './stack-mode.js'
 
-export const containerReuseLevel = 9
-
 /** With the value `false`, each task of the service gets a new container. */
 export const reuseLabel = 'skein.stack.reuse-container'
 

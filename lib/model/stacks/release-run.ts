@@ -7,8 +7,6 @@ import type { ServiceSpec } from '../spec/service.js'
 import type { KeyHolder } from '../tenants/access-key.js'
 import type { ResolvedPort } from '../traffic/port.js'
 
-export const submissionLevel = 7
-
 /** A service as it was when the release began. */
 export interface FoundService<Spec = ServiceSpec> {
   readonly id: string
@@ -166,13 +164,12 @@ export interface ReleaseRun extends RunProgress {
   readonly isCancelled?: true
   /** The name of the service whose stop has cancelled the release. Nothing more is written. Needs level 8. */
   readonly stoppedService?: string
-  /** The images that the deploy has built, as `imageText` writes them. Needs `builtImagesLevel`, as does the next field. */
+  /** The images that the deploy has built, as `imageText` writes them. This field and the next need `builtImages`. */
   readonly builtImages?: readonly string[]
   /** The images that were built for earlier releases, which failed. */
   readonly rejectedImages?: readonly RejectedImage[]
 }
 
-export const builtImagesLevel = 9
 /** Bounds both lists of images. */
 export const builtImagesMax = 100
 

@@ -8,7 +8,6 @@ import type { InNamespace } from '../tenants/namespace.js'
 import type { Note } from './note.js'
 import type { ReleaseRun } from './release-run.js'
 
-export const releasesLevel = 5
 /** The number of releases that a stack keeps. Its last successful release stays in any case. */
 export const releasesRetained = 10
 /**
@@ -115,8 +114,6 @@ export interface QuotaCredit {
   readonly leaving: readonly { readonly id: string; readonly keeps: Readonly<Record<string, number>> }[]
 }
 
-/** From this feature level, a release records its warnings, its error's code, and whether it is restorable despite a failure. */
-export const releaseResultsLevel = 8
 export const warningBytesMax = 16 * 1024
 
 /** True if a rollback may return to this release by default. */
@@ -132,8 +129,6 @@ export function lastRestorable(releases: readonly Release[]): Release | undefine
 export function isClaimed({ stage, stageAtMs }: Release, nowMs: number): boolean {
   return stage === 'writing' && nowMs < stageAtMs + claimMs
 }
-
-export const fencesLevel = 6
 
 /** The fencing token that accompanies each write of a deploy. */
 export interface DeployFence {

@@ -6,7 +6,6 @@
 import type { ServiceSpec } from '../spec/service.js'
 import type { InNamespace } from '../tenants/namespace.js'
 
-export const retainedServicesLevel = 8
 /** A namespace remembers this many services. The oldest are forgotten first. */
 export const retainedServicesMax = 1_000
 

@@ -7,8 +7,6 @@ export const stackModes = ['compose', 'swarm'] as const
 /** Whose defaults a stack file gets: Docker Compose's on one node, or Swarm's. See docs/guides/from-swarm-or-compose.md. */
 export type StackMode = (typeof stackModes)[number]
 
-export const composeModeLevel = 7
-
 export const modeLabels = {
   mode: 'skein.stack.mode',
   /** The name of the stack's node at the time of the deploy. Unlike an id, it survives a rebuild of the host. */

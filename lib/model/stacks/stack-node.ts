@@ -7,9 +7,6 @@ import type { InNamespace } from '../tenants/namespace.js'
 import { stackLabel } from './stack-label.js'
 import { modeLabels, modeOfService } from './stack-mode.js'
 
-/** From this level on, a stack can change its node, and backups hold its project files. */
-export const stackNodesLevel = 8
-
 export interface StackRef extends InNamespace {
   readonly stack: string
 }

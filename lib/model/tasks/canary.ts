@@ -29,9 +29,6 @@ export interface CanaryRecord {
   readonly reason?: string
 }
 
-/** From this feature level on, the stage `watching` may have a `reason`. */
-export const absentCanaryLevel = 8
-
 /** A canary that is neither promoted nor aborted yet: its state, together with its settings and their defaults. */
 export type OpenCanary = CanaryRecord & CanaryPolicy & Required<Omit<CanaryPolicy, 'percent'>>
 

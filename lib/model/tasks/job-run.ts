@@ -31,12 +31,6 @@ export interface SkippedRuns {
   readonly why: string
 }
 
-/**
- * From this feature level, a cancelled migration (a service whose completion others wait for) does not run until it is deployed
- * or restarted.
- */
-export const cancelledRunLevel = 9
-
 /** The record of the cancellation, if the service's current version is a cancelled migration. */
 export function cancellationOf(service: { readonly specVersion: number; readonly cancelled?: RunRecord }): RunRecord | undefined {
   return service.cancelled?.specVersion === service.specVersion ? service.cancelled : undefined

@@ -15,8 +15,6 @@ export type RolloutPhase = (typeof rolloutPhases)[number]
 /** The default of `monitorMs`. A longer time catches later crashes, but each doubling of a rollout waits this long. */
 export const defaultMonitorMs = 5_000
 
-export const trialSlotsLevel = 9
-
 /** The change of a service to one spec version. A new leader continues it from this record and the tasks. */
 export interface Rollout {
   /** The first spec version that belongs to this rollout. A retry raises the service's version, but not this one. */
@@ -45,7 +43,7 @@ export interface Rollout {
   readonly canary?: CanaryRecord
   /** The spec versions of earlier rollouts' canaries that were never promoted, and still had tasks. Needs level 8. */
   readonly formerCanaries?: readonly number[]
-  /** The slots that try the version until it has passed in one of them. Needs `trialSlotsLevel`. */
+  /** The slots that try the version until it has passed in one of them. Needs the capability `trialSlots`. */
   readonly trialSlots?: readonly number[]
   readonly isPausedByRequest?: boolean
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */

@@ -1,5 +1,5 @@
+import { levelFor, supports } from '../capabilities.js'
 import type { ClusterRecord } from '../cluster.js'
-import { levelOf } from '../level.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { levelOfTaskFields } from '../spec/spec-level.js'
 import { hasTemplate } from './task-templates.js'
@@ -10,10 +10,9 @@ import { hasTemplate } from './task-templates.js'
  * node qualifies, because the oldest manager would accept any node too.
  */
 export function levelOfTask(cluster: Pick<ClusterRecord, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
-  if (levelOf(cluster) < 2) return 1
+  if (!supports(cluster, 'placementByRelease')) return 1
   const ofFields = levelOfTaskFields(task)
-  if (ofFields >= 3) return ofFields
   const templated = Object.values(task.env).filter(hasTemplate)
-  if (templated.some((value) => value.includes('.Node.Platform.'))) return 3
-  return templated.length > 0 ? 2 : 1
+  if (templated.some((value) => value.includes('.Node.Platform.'))) return Math.max(ofFields, levelFor('platformTemplates'))
+  return templated.length > 0 ? Math.max(ofFields, levelFor('taskTemplates')) : ofFields
 }

@@ -9,15 +9,12 @@ import { describeTaskReason, type TaskReason } from '../reasons/task.js'
 /** Read it with `taskReason` or `taskText`, and write it with `taskStatus`. */
 export interface TaskStatus {
   readonly message: string
-  /** Absent for routine reasons, in reports of older peers, and in records written below `reasonLevel`. */
+  /** Absent for routine reasons, in reports of older peers, and in records written without the capability `reasonCodes`. */
   readonly reason?: TaskReason
 }
 
 /** A task's record, a worker's report, or a task as the API returns it. */
 export type TaskWithReason = TaskStatus | { readonly why: string; readonly reason?: TaskReason }
-
-/** The feature level that all managers must support before structured reasons are stored. */
-export const reasonLevel = 7
 
 /** The longest message that the cluster stores. */
 const storedCharsMax = 300

@@ -1,10 +1,9 @@
 /**
  * The records and limits of the audit trail, which lists who made which API call. An entry holds names only, never a value that a
- * caller sent. The trail is kept once all managers support the feature level `auditLevel`.
+ * caller sent. The trail is kept once all managers support the capability `audit`.
  */
 import type { InNamespace } from './namespace.js'
 
-export const auditLevel = 5
 /** Entries of all namespaces together. Every manager holds them in memory, about 400 bytes each. */
 export const auditEntriesMax = 20_000
 /** A namespace keeps this many changes, and as many rejections, until they are the oldest of all. */

@@ -68,8 +68,6 @@ export interface SettingsChange extends Omit<NamespaceSettings, 'quota' | 'defau
   readonly ports?: readonly (string | number)[]
 }
 
-export const blockMetadataLevel = 8
-
 /** Every grant is compared with those of all other namespaces. */
 const hostsMax = 1_000
 const rangesMax = 100

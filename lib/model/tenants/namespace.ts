@@ -10,7 +10,6 @@ import type { NamespaceSettings } from './namespace-settings.js'
 export const defaultNamespace = 'default'
 /** In place of a name: every namespace that the caller may see. For reads only. */
 export const allNamespaces = '*'
-export const namespacesLevel = 5
 export const namespacesMax = 10_000
 
 /** A DNS label without capitals, so that a name fits into host names and into the names of an engine's objects. */

@@ -93,9 +93,3 @@ export interface QuotaUse {
   /** The history that is deleted when new work needs the capacity. Absent if nothing is. */
   readonly reclaims?: string
 }
-
-/** From this feature level on, history is deleted to stay within a quota, and volumes are counted from the specs. */
-export const reclaimLevel = 6
-
-/** From this feature level on, a one-off command may exceed a quota, as a rollout may. */
-export const commandSurgeLevel = 9

@@ -4,6 +4,7 @@
  */
 
 import { dayMs } from '../../base/clock.js'
+import { levelFor } from '../capabilities.js'
 import { payloadNameSchema } from '../data/payload.js'
 import type { SpecFieldTable } from '../spec/spec-field.js'
 import { bytesFrom, milliseconds, someMilliseconds } from '../spec/spec-values.js'
@@ -12,8 +13,8 @@ import { isAddressRange } from './address-ranges.js'
 import { pathForm } from './http-route.js'
 import type { RouteOptions } from './route-options.js'
 
-const option = { level: 5, change: 'keep', tenant: true } as const
-const ofRateLimit = { ...option, level: 6 } as const
+const option = { level: levelFor('routeOptions'), change: 'keep', tenant: true } as const
+const ofRateLimit = { ...option, level: levelFor('rateLimits') } as const
 
 /** RFC 9110 §5.6.2. */
 const tokenForm = /^[-\w!#$%&'*+.^`|~]{1,128}$/
@@ -127,8 +128,8 @@ export const routeOptionFields = {
       domain: { ...option, schema: text(/^[-\w.]{1,253}$/, 'a domain') },
     },
   },
-  preferLocal: { ...option, level: 8, schema: flag() },
-  assets: { ...option, level: 7, schema: text(pathForm, 'a path such as /assets') },
+  preferLocal: { ...option, level: levelFor('localRoutes'), schema: flag() },
+  assets: { ...option, level: levelFor('assets'), schema: text(pathForm, 'a path such as /assets') },
   compress: {
     ...option,
     schema: (settings: Schema) => flagOr(settings),
@@ -142,5 +143,5 @@ export const routeOptionFields = {
     ...option,
     fields: { responseMs: { ...option, schema: someMilliseconds }, idleMs: { ...option, schema: milliseconds } },
   },
-  http2: { ...option, level: 8, schema: flag() },
+  http2: { ...option, level: levelFor('localRoutes'), schema: flag() },
 } as const satisfies SpecFieldTable<RouteOptions>

@@ -6,6 +6,7 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
 import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
 import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
+import { isFirstLevel } from '../../model/capabilities.js'
 
 /**
  * The layout of a peer's directory:
@@ -33,7 +34,7 @@ const manager = v.object({ node: v.string(), address: v.string() })
 
 /** Release 0.1.0 opens only format 1 and quotes any other value in its error, so the value includes a hint. */
 function writeFormat(level: number): number | string {
-  return level === 1 ? 1 : `${level}: start it with skein ${firstReleaseOf(level)} or newer`
+  return isFirstLevel(level) ? 1 : `${level}: start it with skein ${firstReleaseOf(level)} or newer`
 }
 
 function readFormat(format: number | string): number {

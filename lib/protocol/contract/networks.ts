@@ -6,8 +6,8 @@
 
 import type { Agent } from 'node:http'
 import * as v from 'valibot'
+import { levelFor } from '../../model/capabilities.js'
 import { nodesMax } from '../../model/nodes/node.js'
-import { routedLevel } from '../../model/routed/network.js'
 import { reportTextMax } from '../../model/routed/plan.js'
 import type { ServiceRef } from '../../model/service-ref.js'
 import { type EngineNetwork, networksOfClusterMax } from '../../model/traffic/network.js'
@@ -235,14 +235,14 @@ export const networkMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: routedLevel,
+    level: levelFor('routedNetworks'),
   }),
   'networks.setPool': defineMethod({
     params: v.strictObject({ range: v.string() }),
     target: [],
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: routedLevel,
+    level: levelFor('routedNetworks'),
   }),
   /** The node `ref` reports on its routed networks. */
   'networks.report': defineMethod({
@@ -251,7 +251,7 @@ export const networkMethods = {
     access: 'agents',
     keyRole: 'none',
     audit: 'refusals',
-    level: routedLevel,
+    level: levelFor('routedNetworks'),
   }),
   'networks.get': defineMethod({
     params: byRef,

@@ -4,6 +4,7 @@
  */
 
 import * as v from 'valibot'
+import { levelFor } from '../../model/capabilities.js'
 import type { ServiceRef } from '../../model/service-ref.js'
 import { requestedName } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -255,7 +256,7 @@ export const serviceMethods = {
     target: { of: ({ spec }) => [spec?.name] },
     access: 'restricted',
     keyRole: 'deployer',
-    level: 3,
+    level: levelFor('ensure'),
   }),
   'services.get': defineMethod({
     params: byRef,
@@ -320,7 +321,7 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 8,
+    level: levelFor('stoppedServices'),
   }),
   'services.start': defineMethod({
     params: byRef,
@@ -328,7 +329,7 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 8,
+    level: levelFor('stoppedServices'),
   }),
   'services.remove': defineMethod({
     params: byRef,

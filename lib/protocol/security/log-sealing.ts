@@ -10,9 +10,6 @@
 import { SkeinError } from '../../base/errors.js'
 import { isSealed, RecordSealer, type RecordSealing, sealMark } from './record-sealer.js'
 
-/** The first feature level (cluster-wide protocol version) at which every manager can decrypt a batch. */
-export const sealedBatchLevel = 6
-
 const continuation = Buffer.alloc(1, sealMark)
 const lengthBytes = 4
 

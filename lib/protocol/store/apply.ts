@@ -6,6 +6,7 @@
  */
 
 import { SkeinError } from '../../base/errors.js'
+import { supports } from '../../model/capabilities.js'
 import type { CommandOutcome } from '../../model/command.js'
 import { legacyDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
@@ -70,5 +71,10 @@ function recordOutcome(tables: Tables, { requestId: id, fingerprints }: StoreCom
  * they all support) must store the same bytes. Messages may be worded differently, and older releases lack `detail.reason`.
  */
 function storedRejection({ code, message, detail }: Extract<CommandOutcome, { ok: false }>, level: number): CommandOutcome {
-  return { ok: false, code, message: level < 2 ? message : '', detail: level < 7 ? legacyDetail(code, detail) : detail }
+  return {
+    ok: false,
+    code,
+    message: !supports(level, 'compactRejections') ? message : '',
+    detail: !supports(level, 'reasonCodes') ? legacyDetail(code, detail) : detail,
+  }
 }

@@ -2,7 +2,7 @@
  * Chooses the timestamp that events and audit entries display. A command's `atMs` never goes back, so it stays ahead after the
  * leader's clock has jumped forward and been corrected. In that case the wall clock is stored too.
  */
-import { levelOf } from '../../model/level.js'
+import { supports } from '../../model/capabilities.js'
 import type { StoreView } from './view.js'
 
 /** The smallest difference worth recording. People do not notice less, and the clocks of two leaders often differ by this much. */
@@ -16,5 +16,5 @@ export function displayTime(
   view: StoreView,
   { atMs, wallMs = atMs }: { readonly atMs: number; readonly wallMs?: number | undefined },
 ): { readonly wallMs?: number } {
-  return atMs - wallMs > displayAheadMs && levelOf(view.cluster) >= 8 ? { wallMs } : {}
+  return atMs - wallMs > displayAheadMs && supports(view.cluster, 'displayTimes') ? { wallMs } : {}
 }

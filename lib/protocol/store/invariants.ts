@@ -4,7 +4,7 @@
  */
 
 import { setImmediate } from '../../base/timers.js'
-import { levelOf } from '../../model/level.js'
+import { supports } from '../../model/capabilities.js'
 import { isTerminal, type Task, taskId, taskStateRank } from '../../model/tasks/task.js'
 import type { Tables } from './tables.js'
 
@@ -106,7 +106,7 @@ function* taskViolations(tables: Tables, task: Task): Generator<string> {
   if (tables.spec(task.service, task.specVersion) === undefined) yield `task ${id}: its spec is gone`
   if (task.generation > tables.lastGeneration(task.service, task.slot)) yield `task ${id}: its generation was never counted`
   // From feature level 3 on, removing a service (`service.retire`) leaves its tasks to later commands.
-  if (tables.service(task.service) === undefined && task.desired !== 'remove' && levelOf(tables.cluster) < 3)
+  if (tables.service(task.service) === undefined && task.desired !== 'remove' && !supports(tables.cluster, 'gradualRemoval'))
     yield `task ${id}: outlives its service`
   if (task.node === undefined && taskStateRank(task.observed) >= taskStateRank('assigned') && !isTerminal(task.observed))
     yield `task ${id}: runs nowhere`

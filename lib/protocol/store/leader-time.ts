@@ -6,6 +6,7 @@
  */
 
 import type { Clock } from '../../base/clock.js'
+import { supports } from '../../model/capabilities.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
 import { displayAheadMs } from './display-time.js'
 import type { StoreView } from './view.js'
@@ -60,10 +61,10 @@ export class LeaderTime {
   stamp(ops: readonly Op[], level: number): Pick<StoreCommand, 'atMs' | 'wallMs'> {
     const wallMs = this.#clock.wallMs()
     // From level 8, events and audit entries show the wall clock while this time is ahead of it.
-    const isAhead = level >= 8 && this.peek() - wallMs > displayAheadMs
+    const isAhead = supports(level, 'displayTimes') && this.peek() - wallMs > displayAheadMs
     if (!isAhead && !ops.some((op) => operationOf(op).readsWallClock)) return { atMs: this.now() }
     // Managers below level 3 do not know `wallMs` and compare certificates with `atMs`.
-    return level < 3 ? { atMs: wallMs } : { atMs: this.now(), wallMs }
+    return !supports(level, 'leaderTime') ? { atMs: wallMs } : { atMs: this.now(), wallMs }
   }
 
   #extrapolated(): number {

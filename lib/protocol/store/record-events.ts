@@ -3,8 +3,8 @@
  * part of applying the command, so a change and its events are stored together.
  */
 
+import { supports } from '../../model/capabilities.js'
 import { type EventFacts, truncateEventText } from '../../model/event.js'
-import { levelOf } from '../../model/level.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { StoreCommand } from './command.js'
 import { displayTime } from './display-time.js'
@@ -14,7 +14,7 @@ import { rowKinds } from './rows.js'
 export function recordEvents(draft: StoreDraft, command: StoreCommand): void {
   const { tables } = draft
   // Managers below feature level 3 store no events, and all managers must store the same.
-  if (levelOf(tables.cluster) < 3) return
+  if (!supports(tables.cluster, 'events')) return
   for (const op of command.ops) if (op.op === 'events.add') for (const fields of op.events) add(draft, command, fields)
   // `previous` has each written row as it was before the command. A kind of row may declare a function that turns its changes
   // into events.

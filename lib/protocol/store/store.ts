@@ -14,10 +14,11 @@ import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
 import { sumBy } from '../../base/values/sum.js'
 import { numberedId } from '../../model/apps/put-run.js'
+import { supports } from '../../model/capabilities.js'
 import type { CommandOutcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
-import { type AuditFacts, auditLevel } from '../../model/tenants/audit.js'
+import type { AuditFacts } from '../../model/tenants/audit.js'
 import { AppliedIndexMarker } from './applied-index.js'
 import { type ApplyResult, applyCommand } from './apply.js'
 import { type Op, operationOf } from './command.js'
@@ -25,7 +26,6 @@ import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import { OpenPutRun, type PutRun } from './put-run.js'
-import { fingerprintsLevel } from './resources/request/rows.js'
 import { resolveServiceOps } from './resources/service/decide.js'
 import type { RowKind, StoreRow } from './rows.js'
 import { snapshotChunksAsync, tablesFromChunks } from './snapshot.js'
@@ -253,9 +253,10 @@ export class Store implements AsyncDisposable {
     // Leave out the fields that managers at the cluster's feature level may not know.
     const level = levelOf(this.#tables.cluster)
     const { atMs, wallMs } = this.time.stamp(ops, level)
-    const fingerprints = level < fingerprintsLevel || !options.fingerprints?.length ? undefined : options.fingerprints
-    const who = (ops[0] && operationOf(ops[0]).isAnonymous) || level < 3 ? undefined : options.who
-    const audit = ops.length === 0 || level < auditLevel ? undefined : options.audit
+    const fingerprints =
+      !supports(level, 'requestFingerprints') || !options.fingerprints?.length ? undefined : options.fingerprints
+    const who = (ops[0] && operationOf(ops[0]).isAnonymous) || !supports(level, 'events') ? undefined : options.who
+    const audit = ops.length === 0 || !supports(level, 'audit') ? undefined : options.audit
     const data = encodeCommand({ requestId, fingerprints, atMs, wallMs, by, ops, who, audit })
     const outcome = await this.#propose(data, { requestId, deadlineMs, signal })
     if (outcome.ok) return outcome
@@ -263,7 +264,7 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Proposes plain puts together, and resolves with the outcome of each. Needs `putRunsLevel`.
+   * Proposes plain puts together, and resolves with the outcome of each. Needs the capability `putRuns`.
    * @throws {SkeinError} as `submit`, for all of the puts
    */
   async submitRun(run: Omit<PutRun, 'atMs'>, deadlineMs: number): Promise<readonly CommandOutcome[]> {

@@ -5,7 +5,7 @@
 import { pause } from '../../../lib/base/pause.js'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { createQueue, type Queue } from '../../../lib/features/queues/index.js'
-import { handBackLevel } from '../../../lib/model/apps/lease.js'
+import { supports } from '../../../lib/model/capabilities.js'
 import type { Operator } from './operator.js'
 
 const groups = ['a', 'b']
@@ -73,7 +73,7 @@ export class Mailroom {
     const id = `reminder${this.#lastPosition}`
     await untilDone(async () => {
       // Skip the check while the cluster's feature level (the features that all managers support) is too low.
-      if (((await terminal.cluster.clusterStatus()).level ?? 1) < handBackLevel) return
+      if (!supports(await terminal.cluster.clusterStatus(), 'handBack')) return
       await this.#queue.add(this.#lastPosition, { id, delayMs: 20_000, attemptsMax: 10 })
       await this.#queue.promote(id)
       const job = await this.#queue.get(id)

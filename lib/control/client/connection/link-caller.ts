@@ -10,7 +10,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../../../base/retry.js'
-import { namespacesLevel } from '../../../model/tenants/namespace.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
@@ -273,8 +273,8 @@ export class LinkCaller implements ControlCaller {
 
 /** Release 0.1.0 would ignore the namespace, and act in `default`. */
 function rejectOldPeer({ version }: Link, { namespace }: StreamHead): void {
-  if (namespace === undefined || version >= namespacesLevel || isFoundInEveryRelease(namespace)) return
-  const message = `namespace ${namespace}: this needs feature level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
+  if (namespace === undefined || supports(version, 'namespaces') || isFoundInEveryRelease(namespace)) return
+  const message = `namespace ${namespace}: this needs feature level ${levelFor('namespaces')}, and the peer that was reached has level ${version}; upgrade it`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 

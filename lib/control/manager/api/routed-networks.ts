@@ -7,17 +7,11 @@ import { isIPv4 } from 'node:net'
 import { SkeinError } from '../../../base/errors.js'
 import { parseHostPort } from '../../../base/host-port.js'
 import { pause } from '../../../base/pause.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { blockRange, isActive, isInUse } from '../../../model/routed/allocate.js'
-import {
-  checkRoutedEngine,
-  defaultRoutedPool,
-  mtuOf,
-  routedLevel,
-  routedSubnetSize,
-  type UsedRange,
-} from '../../../model/routed/network.js'
+import { checkRoutedEngine, defaultRoutedPool, mtuOf, routedSubnetSize, type UsedRange } from '../../../model/routed/network.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { EngineNetwork, RoutedNetwork } from '../../../model/traffic/network.js'
 import { formatSubnet, freeSubnet, subnetOf, subnetsOverlap } from '../../../model/traffic/subnet.js'
@@ -49,7 +43,7 @@ export async function surveyUsedRanges(
   context: CallContext,
 ): Promise<readonly UsedRange[]> {
   const { store, engines } = deps
-  await levelReached(store, [{ what: 'a routed network', level: routedLevel }], deps.clock, context)
+  await levelReached(store, [{ what: 'a routed network', level: levelFor('routedNetworks') }], deps.clock, context)
   for (const [at, { name, engine }] of networks.entries()) {
     checkRoutedEngine(engine)
     rejectOverQuota(store.view(), inNamespace(context.namespace)?.namespace, 'routedNetworks', {

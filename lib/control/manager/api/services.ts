@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import { rejectAccidentalProcess } from '../../../model/spec/built-container.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -184,7 +184,7 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
  */
 function takeoverOps(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
-  if (levelOf(view.cluster) < 5)
+  if (!supports(view.cluster, 'routeTakeover'))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs feature level 5; see skein level show', {
       what: 'level',
       reason: 'upgrade-required',
@@ -221,7 +221,10 @@ const slotsPerRemoval = 2_000
 function removalOf(view: StoreView, id: string): Op {
   const { steadyCount, unsteady } = view.taskCounts(id)
   return {
-    op: steadyCount + unsteady.size > slotsPerRemoval && levelOf(view.cluster) >= 3 ? 'service.retire' : 'service.remove',
+    op:
+      steadyCount + unsteady.size > slotsPerRemoval && supports(view.cluster, 'gradualRemoval')
+        ? 'service.retire'
+        : 'service.remove',
     id,
   }
 }

@@ -4,7 +4,8 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { levelOf, nodeLevelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
+import { nodeSupports } from '../../../model/level.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { TaskRequest, TaskResponse } from '../../../protocol/contract/peers/task-access.js'
@@ -21,7 +22,7 @@ export async function* accessTask(
 ): AsyncGenerator<TaskResponse> {
   const view = store.view()
   const isCopyOrAttach = !['exec', 'input', 'stats'].includes(request.type)
-  if (isCopyOrAttach && levelOf(view.cluster) < 8) {
+  if (isCopyOrAttach && !supports(view.cluster, 'attachedCommands')) {
     const message = 'copying files needs feature level 8; see skein level show'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
@@ -34,15 +35,15 @@ export async function* accessTask(
     })
   if (node === undefined) throw rejection(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
   if (node.state === 'down') throw rejection(`its node ${node.name} is down`, 'task is not running')
-  if (callTask === undefined || nodeLevelOf(node) < 3)
+  if (callTask === undefined || !nodeSupports(node, 'exec'))
     throw rejection(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
   const hasSettings = request.type === 'exec' && (request.env ?? request.workingDir ?? request.user) !== undefined
-  if (hasSettings && nodeLevelOf(node) < 5)
+  if (hasSettings && !nodeSupports(node, 'execSettings'))
     throw rejection(
       `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
       'driver',
     )
-  if (isCopyOrAttach && nodeLevelOf(node) < 8)
+  if (isCopyOrAttach && !nodeSupports(node, 'attachedCommands'))
     throw rejection(`the release on its node ${node.name} cannot copy files or attach; upgrade that node`, 'driver')
   yield* callTask(node.id, taskId(task), request, signal)
 }

@@ -3,7 +3,7 @@
  * service. Only those in the catalog, the list of what the proxies can reach, get one. `obstacle` says why addresses are missing.
  */
 
-import { nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
@@ -26,7 +26,7 @@ export async function taskAddresses(
     return task?.observed === 'running' && isInCatalog(view, task.service, task)
   })
   if (tasks.length === 0) return { addresses: {} }
-  if (nodeLevelOf(node) < 5)
+  if (!nodeSupports(node, 'taskAddresses'))
     return { addresses: {}, obstacle: `the release on node ${node.name} gives tasks no addresses; upgrade that node` }
   const { addresses = [], problem } = await proxies.call(node, { type: 'addresses', tasks })
   return {

@@ -4,7 +4,7 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import { driverOf } from '../../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -31,7 +31,7 @@ export async function taskContainers(
     (node) => used.has(node.id) && node.state !== 'down' && engineDriverOf(node) === driverOf(spec.task),
   )
   const containersOn = async (node: Node): Promise<readonly TaskContainer[]> => {
-    if (nodeLevelOf(node) < 9) {
+    if (!nodeSupports(node, 'containerLists')) {
       const message = `the release on node ${node.name} cannot list its containers; upgrade that node`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
     }

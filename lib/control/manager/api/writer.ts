@@ -4,8 +4,7 @@
  * this one.
  */
 
-import { levelOf } from '../../../model/level.js'
-import { fencesLevel } from '../../../model/stacks/release.js'
+import { supports } from '../../../model/capabilities.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rejectionOf } from '../../../protocol/store/index.js'
@@ -52,7 +51,7 @@ export function stackOps(
   stack: string | undefined,
   context: CallContext,
 ): readonly Op[] {
-  if (stack === undefined || stack.length > stackCharsMax || levelOf(view.cluster) < fencesLevel) return []
+  if (stack === undefined || stack.length > stackCharsMax || !supports(view.cluster, 'releaseFences')) return []
   return [{ op, stack, ...inNamespace(context.namespace), by: callerName(view, context) }]
 }
 

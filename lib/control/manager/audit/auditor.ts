@@ -1,11 +1,11 @@
 /**
  * Records calls in the audit trail, on every manager. A change's entry is stored by the same Raft command as the change. Methods
- * with the policy `always` are recorded before they run, and rejections afterwards. Nothing is recorded below feature level
- * `auditLevel`.
+ * with the policy `always` are recorded before they run, and rejections afterwards. Nothing is recorded without
+ * the capability `audit`.
  */
 import { nanoid } from 'nanoid'
-import { levelOf } from '../../../model/level.js'
-import { type AuditFacts, auditLevel } from '../../../model/tenants/audit.js'
+import { supports } from '../../../model/capabilities.js'
+import type { AuditFacts } from '../../../model/tenants/audit.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
@@ -73,6 +73,6 @@ export class Auditor {
   }
 
   get #isAuditSupported(): boolean {
-    return levelOf(this.#deps.view().cluster) >= auditLevel
+    return supports(this.#deps.view().cluster, 'audit')
   }
 }

@@ -1,8 +1,8 @@
 import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
+import { supports } from '../../../model/capabilities.js'
 import { type EventFacts, truncateEventText } from '../../../model/event.js'
-import { levelOf } from '../../../model/level.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { type Task, taskId, wasDisplaced } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
@@ -94,7 +94,7 @@ export class EventRecorder {
 
   /** Events need feature level 3, which says that all managers can apply them. */
   get #isSupported(): boolean {
-    return levelOf(this.#deps.store.view().cluster) >= 3
+    return supports(this.#deps.store.view().cluster, 'events')
   }
 
   async #round({ view, signal }: ControllerRound): Promise<NextRound> {

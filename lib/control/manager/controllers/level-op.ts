@@ -1,4 +1,6 @@
 /** Builds the store operation that raises the cluster's feature level, which is the set of features that all managers support. */
+
+import { supports } from '../../../model/capabilities.js'
 import type { Op } from '../../../protocol/store/command.js'
 
 export interface LevelOpInput {
@@ -14,14 +16,9 @@ export interface LevelOpInput {
   readonly isEphemeral: boolean
 }
 
-/** The first feature level with fencing tokens. */
-const fencesLevel = 3
-/** The first feature level whose managers apply `expect` and `fencesFromMs`. */
-const bootstrapFieldsLevel = 5
-
 /** The fields are set by the same operation as the level, so that no fencing token is issued before its starting value is set. */
 export function levelOp(level: number, { from, wallMs, expect, isEphemeral }: LevelOpInput): Op {
-  if (level < bootstrapFieldsLevel) return { op: 'cluster.level', level }
-  const fences = isEphemeral && from < fencesLevel && { fencesFromMs: wallMs }
+  if (!supports(level, 'bootstrapFields')) return { op: 'cluster.level', level }
+  const fences = isEphemeral && !supports(from, 'leases') && { fencesFromMs: wallMs }
   return { op: 'cluster.level', level, ...(expect !== undefined && { expect }), ...fences }
 }

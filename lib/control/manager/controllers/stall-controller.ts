@@ -1,5 +1,5 @@
-import { levelOf } from '../../../model/level.js'
-import { isStalled, stalledLevel } from '../../../model/nodes/stalled-disk.js'
+import { supports } from '../../../model/capabilities.js'
+import { isStalled } from '../../../model/nodes/stalled-disk.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { ManagerOptions } from '../options.js'
 import { type ControllerDeps, controllerLoop } from './controller.js'
@@ -21,7 +21,7 @@ export function stallController(deps: ControllerDeps, { load, onLoad }: ManagerO
 
   function isOutdated(id: string): boolean {
     const [view, report] = [deps.store.view(), load(id)]
-    if (report === undefined || levelOf(view.cluster) < stalledLevel) return false
+    if (report === undefined || !supports(view.cluster, 'stalledDisks')) return false
     return isStalled(report) !== (view.node(id)?.isStalled === true)
   }
 }

@@ -7,12 +7,12 @@ import * as v from 'valibot'
 import { everyShared } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
+import { supports } from '../../../model/capabilities.js'
 import { softwareOf } from '../../../model/level.js'
 import {
   type DialReport,
   type DialResult,
   describeCut,
-  dialLevel,
   evaluatePairs,
   failureTolerance,
   isFailed,
@@ -276,6 +276,7 @@ export class DialSurvey {
   #isOlder(id: string): boolean {
     const { node: self, pool, store } = this.#deps
     const node = store.view().node(id)
-    return id !== self && (pool.link(id)?.version ?? (node && softwareOf(node)?.level) ?? dialLevel) < dialLevel
+    const level = pool.link(id)?.version ?? (node && softwareOf(node)?.level)
+    return id !== self && level !== undefined && !supports(level, 'dials')
   }
 }

@@ -4,8 +4,8 @@
  */
 
 import { messageOf } from '../../../base/errors.js'
+import { supports } from '../../../model/capabilities.js'
 import { hostReasonOf } from '../../../model/legacy-text/host.js'
-import { levelOf } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { type HostProblem, uncheckedHost } from '../../../model/nodes/host-problem.js'
 import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
@@ -37,7 +37,7 @@ export async function checkHosts(
       const problems = await engines
         .call(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
         .catch((error: unknown) => {
-          const isOlder = (description?.software?.level ?? 1) < 5
+          const isOlder = !supports(description?.software, 'hostChecks')
           return uncheckedHost(isOlder ? 'its release has no such check' : messageOf(error), isOlder ? 'upgrade it' : 'ask again')
         })
       return { node: id, nodeName: name, problems }
@@ -51,7 +51,7 @@ export async function checkHosts(
     return hasChanged ? [{ op: 'host.checked', node, findings }] : []
   })
   // The caller wants the reports, also if the cluster's level or quorum does not allow the record.
-  if (ops.length > 0 && levelOf(view.cluster) >= 5)
+  if (ops.length > 0 && supports(view.cluster, 'hostChecks'))
     await store.submit(ops, { by: 'leader', deadlineMs: recordMs }).catch(() => undefined)
   return reports.map((report) => ({ ...report, problems: report.problems.map(presentProblem) }))
 }

@@ -10,11 +10,11 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { digestForm } from '../../../model/data/image.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { driverProblemOf } from '../../../model/legacy-text/host.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
-import { type InNamespace, namespacesLevel } from '../../../model/tenants/namespace.js'
+import type { InNamespace } from '../../../model/tenants/namespace.js'
 import { parseSubnet } from '../../../model/traffic/subnet.js'
 import { offerSchema } from '../../../protocol/contract/peers/bulk.js'
 import { bytes, count } from '../../../protocol/contract/schemas.js'
@@ -210,7 +210,7 @@ export class NodeEngines {
    */
   nodes(constraints: readonly string[] = [], driver?: string, owner: InNamespace = {}): readonly Node[] {
     const hasEngine = (node: Node): boolean => {
-      if (owner.namespace !== undefined && nodeLevelOf(node) < namespacesLevel) return false
+      if (owner.namespace !== undefined && !nodeSupports(node, 'namespaces')) return false
       const own = engineDriverOf(node)
       if (own === undefined || own !== (driver ?? own)) return false
       return driverProblemOf(node.description?.driverStatus?.[own]?.trouble).reason.code !== 'socket-denied'

@@ -5,9 +5,9 @@
  */
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { type Random, randomBelow } from '../../../base/random.js'
+import { supports } from '../../../model/capabilities.js'
 import { type ClusterRecord, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
 import type { RequestIdentity } from '../../../model/command.js'
-import { levelOf } from '../../../model/level.js'
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
 import { type Keyring, rotationDueInMs } from '../../../model/nodes/keyring.js'
 import type { Node, NodeRole } from '../../../model/nodes/node.js'
@@ -52,7 +52,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { joinLabelsBytesMax, labelsBytes } from '../../../protocol/store/labels.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { isOnRecord } from './admit.js'
-import { checkSupersededKey, supersededAdvice, tokenTimesLevel } from './superseded-key.js'
+import { checkSupersededKey, supersededAdvice } from './superseded-key.js'
 
 /** Largest raft id: still an exact number in every encoding. */
 const raftIdBound = 2 ** 48 - 1
@@ -275,7 +275,7 @@ export class JoinServer implements JoinApi {
   /** Replaces the token's secret. The old secret is refused from now on. */
   async rotateToken(role: NodeRole, request?: RequestIdentity): Promise<void> {
     const rotated: Op = { op: 'cluster.tokenRotated', role, wallMs: Math.floor(this.#deps.wallMs()) }
-    const more = levelOf(this.#cluster()) >= tokenTimesLevel ? [rotated] : []
+    const more = supports(this.#cluster(), 'tokenTimes') ? [rotated] : []
     await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#deps.random), request, more)
   }
 

@@ -9,8 +9,6 @@ import type { Node, NodeRole } from '../../../model/nodes/node.js'
 import type { JoinRequest } from '../../../protocol/contract/peers/join.js'
 import { certificateLifetimes, fingerprint, identifyPeer, readCertificate, trustOf } from '../../../protocol/security/index.js'
 
-/** From this feature level on, the cluster records when a join token was rotated. */
-export const tokenTimesLevel = 9
 const freshForMs = 3_600_000
 
 /** The caller has checked the token's secret, and the proof of the key. @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */

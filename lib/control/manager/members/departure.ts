@@ -4,7 +4,7 @@ import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
 import { legacyNodeText } from '../../../model/legacy-text/nodes.js'
-import { softwareOf } from '../../../model/level.js'
+import { nodeLacks } from '../../../model/level.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
@@ -13,7 +13,6 @@ import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { MembershipView } from '../../dispatcher/index.js'
 import type { FeatureDeps } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
-import { resignLevel } from './own-vote.js'
 import { isCaughtUp } from './roles.js'
 import { awaitsDemotion, planSuccession, type SuccessionView, successorOf } from './succession.js'
 
@@ -83,9 +82,6 @@ async function promoteStandby(deps: DepartureDeps, endMs: number): Promise<void>
   }
 }
 
-/** Leaders below this feature level do not demote a stopping manager. */
-const votesLevel = 5
-
 /** True if the leader is expected to demote this stopping manager, so that it is worth waiting for that. */
 export function mayLoseVote(deps: DepartureDeps, floor: number): boolean {
   const { raft, links, pool, store } = deps
@@ -93,9 +89,9 @@ export function mayLoseVote(deps: DepartureDeps, floor: number): boolean {
   const staying = stayingManagers(deps)
   const linked = conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined)
   const leader = store.view().node(deps.leaderNode() ?? '')
-  const level = (leader && softwareOf(leader)?.level) ?? resignLevel
-  const isSingle = level >= resignLevel && store.view().cluster?.expect === 1
-  return level >= votesLevel && awaitsDemotion({ self, conf, staying, linked: linked.length, floor, isSingle })
+  if (leader && nodeLacks(leader, 'demotionOnStop')) return false
+  const isSingle = !(leader && nodeLacks(leader, 'earlyResignation')) && store.view().cluster?.expect === 1
+  return awaitsDemotion({ self, conf, staying, linked: linked.length, floor, isSingle })
 }
 
 /** Removes this manager from Raft and from the cluster's records. Does nothing on the last manager. Never rejects. */

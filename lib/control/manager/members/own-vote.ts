@@ -6,6 +6,7 @@
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { array, natural } from '../../../base/wire/decode.js'
+import { supports } from '../../../model/capabilities.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { FeatureDeps } from '../feature-list.js'
@@ -21,8 +22,6 @@ interface OwnVoteDeps extends Pick<FeatureDeps, 'clock' | 'logger' | 'node' | 'p
   readonly hasStandbys: boolean
 }
 
-/** The first feature level with `Node.isStopping` and the `vote.` methods. */
-export const resignLevel = 7
 /** The longest time that a start waits for its vote. */
 export const settleWithinMs = 10_000
 const callMs = 1_000
@@ -30,7 +29,7 @@ const recheckMs = 25
 
 /** Whether a stopping manager sets `Node.isStopping`. Without `expect`, a manager with a directory always keeps its vote. */
 export function announcesStop(own: Pick<Node, 'isEphemeral'>, floor: number | undefined, level: number): boolean {
-  return level >= resignLevel && (floor !== undefined || own.isEphemeral === true)
+  return supports(level, 'earlyResignation') && (floor !== undefined || own.isEphemeral === true)
 }
 
 export class OwnVote {
@@ -70,7 +69,10 @@ export class OwnVote {
     this.#publishIfStale()
   }
 
-  /** Sets `Node.isStopping` also on a manager that keeps its vote, so that the others do not count on it. Needs `resignLevel`. */
+  /**
+   * Sets `Node.isStopping` also on a manager that keeps its vote, so that the others do not count on it. Needs the capability
+   * `earlyResignation`.
+   */
   announceStop(): void {
     this.#isAnnounced = true
     this.resign()
@@ -99,7 +101,7 @@ export class OwnVote {
   /** Handles `vote.stopping`. @throws {SkeinError} as `Store.submit` */
   async record(id: string, isStopping: boolean): Promise<void> {
     const { store } = this.#deps
-    if (levelOf(store.view().cluster) < resignLevel) return
+    if (!supports(store.view().cluster, 'earlyResignation')) return
     await store.submit([{ op: 'node.stopping', id, isStopping }], { by: 'leader', deadlineMs: callMs })
   }
 
@@ -115,7 +117,7 @@ export class OwnVote {
   async #queryAcknowledged(index: number): Promise<readonly number[]> {
     const { store, raft, pool, node, leaderNode } = this.#deps
     // An older leader cannot be asked, so a live link has to do.
-    if (levelOf(store.view().cluster) < resignLevel)
+    if (!supports(store.view().cluster, 'earlyResignation'))
       return [raft.status().id, ...pool.links.flatMap(({ identity }) => store.view().node(identity.node)?.raftId ?? [])]
     const leader = leaderNode()
     if (leader === undefined || leader === node) return this.acknowledged(index)

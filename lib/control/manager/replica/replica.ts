@@ -3,8 +3,8 @@
  * between the two encrypts (seals) the log and the snapshots.
  */
 import { SkeinError } from '../../../base/errors.js'
-import { levelOf } from '../../../model/level.js'
-import { LogSealing, RecordSealer, sealedBatchLevel, sealedExtraBytes } from '../../../protocol/security/index.js'
+import { supports } from '../../../model/capabilities.js'
+import { LogSealing, RecordSealer, sealedExtraBytes } from '../../../protocol/security/index.js'
 import { commandBytesMax, Store } from '../../../protocol/store/index.js'
 import { RaftRunner } from '../../../raft/runner/index.js'
 import type { ManagerOptions } from '../options.js'
@@ -67,7 +67,7 @@ export async function openReplica(options: ReplicaOptions): Promise<StoreReplica
     }),
     stateMachine: new EncryptedMachine(store, log, new RecordSealer('snapshots', sealing)),
     entriesOf: (commands) =>
-      levelOf(store.view().cluster) < sealedBatchLevel ? commands.map((each) => log.seal(each)) : log.sealBatch(commands),
+      !supports(store.view().cluster, 'sealedBatches') ? commands.map((each) => log.seal(each)) : log.sealBatch(commands),
     transport: links,
     clock,
     random,

@@ -5,8 +5,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { supports } from '../../../model/capabilities.js'
 import { dataOf } from '../../../model/data/volume.js'
-import { levelOf } from '../../../model/level.js'
 import type { ParkedSlot } from '../../../model/spec/autoscale.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -30,7 +30,7 @@ export function hasSlotData({ id, imageVolumesVersion }: Service, spec: Resolved
 export function parkingOps({ view, service, spec }: RolloutContext, surplus: readonly Task[]): readonly Op[] {
   const { id, parked = [] } = service
   const parks = surplus.length > 0 && !spec.mode.isGlobal && isToBeParked(service, spec, surplus)
-  if ((!parks && parked.length === 0) || levelOf(view.cluster) < 6) return []
+  if ((!parks && parked.length === 0) || !supports(view.cluster, 'parkedSlots')) return []
   const withNode = (slot: number): readonly ParkedSlot[] => {
     const { node: on = '', specVersion = 0 } = lastRunOf(view, id, slot) ?? {}
     const node = view.node(on)
@@ -51,7 +51,8 @@ export function parkingOps({ view, service, spec }: RolloutContext, surplus: rea
 export function parkedForBackup(view: StoreView, service: Service): Service {
   const { id, parked = [] } = service
   const spec = view.spec(id, service.specVersion)
-  if (!spec || spec.mode.isGlobal || spec.mode.job || !hasSlotData(service, spec) || levelOf(view.cluster) < 6) return service
+  if (!spec || spec.mode.isGlobal || spec.mode.job || !hasSlotData(service, spec) || !supports(view.cluster, 'parkedSlots'))
+    return service
   const live = [...slotsOf(view, id)].filter(({ tasks }) => tasks.some(({ desired }) => desired !== 'remove'))
   if (parked.length > 0 || live.every(({ number }, at) => number === at + 1)) return service
   const slots = live.map(({ number: slot }) => {

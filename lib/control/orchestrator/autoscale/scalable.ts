@@ -5,7 +5,7 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { keyIn } from '../../../model/apps/lease.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { nodeLacks } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { minReplicasAwake, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -125,7 +125,7 @@ function backlogIn({ queues }: StoreView, key: string, nowMs: number): QueueBack
 export function wakeBlockerOf(view: StoreView): string | undefined {
   // Waking needs feature level 5 on every live node.
   for (const node of view.nodes())
-    if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)
+    if (node.state !== 'down' && nodeLacks(node, 'wakeOnRequest'))
       return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`
   return undefined
 }

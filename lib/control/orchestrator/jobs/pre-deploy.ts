@@ -5,8 +5,7 @@
 
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
-import { levelOf } from '../../../model/level.js'
-import { migrationStepsLevel } from '../../../model/spec/migration.js'
+import { supports } from '../../../model/capabilities.js'
 import { oneOffSpec, preDeployLabels, preDeployNameOf } from '../../../model/spec/one-off.js'
 import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -58,7 +57,7 @@ export function preDeployGate(view: StoreView, service: Service): StartGate {
   if (cancelled) return { state: 'failed', reason: cancelled.why ?? '' }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
   if (run?.succeeded.length) {
-    const output = levelOf(view.cluster) >= migrationStepsLevel && { job: job.id }
+    const output = supports(view.cluster, 'migrationSteps') && { job: job.id }
     return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion, ...output }] }
   }
   const isStuck = view.taskCounts(job.id).pendingCount > 0

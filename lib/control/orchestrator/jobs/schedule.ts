@@ -5,8 +5,8 @@
 
 import { hourMs } from '../../../base/clock.js'
 import { cronFault, nextCronMs, timezoneFault } from '../../../model/apps/cron.js'
+import { supports } from '../../../model/capabilities.js'
 import { legacyServiceText, serviceReasonOf } from '../../../model/legacy-text/service.js'
-import { levelOf } from '../../../model/level.js'
 import type { ResolvedSchedule } from '../../../model/spec/mode.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -44,7 +44,7 @@ export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | un
   const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined) return emptyStep
-  const hasRecords = levelOf(view.cluster) >= 5
+  const hasRecords = supports(view.cluster, 'jobRuns')
   const outcome = run && schedule.overlap === 'skip' ? outcomeOf(run) : undefined
   const aheadMs = nowMs - wallMs
   const busyUntilMs = outcome?.state === 'running' ? Number.POSITIVE_INFINITY : (outcome?.endedAtMs ?? updatedAtMs) - aheadMs

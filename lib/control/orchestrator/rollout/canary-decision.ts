@@ -8,10 +8,10 @@
  * stop-first.
  */
 
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
-import { absentCanaryLevel, type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
+import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
 import { promotionBlocker, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -109,8 +109,8 @@ export function decideCanary(
   const isAbsent = tasks.length === 0
   if (canary.stage === 'starting') {
     if (isOnTrial) return { type: 'waits', reason: isAbsent ? noSlot : startsText(canaries) }
-    // Older managers cannot store a reason in this stage, so that needs the feature level `absentCanaryLevel`.
-    return { type: 'watching', sinceMs, ...(isAbsent && levelOf(view.cluster) >= absentCanaryLevel && { reason: noSlot }) }
+    // Older managers cannot store a reason in this stage, so that needs the capability `absentCanaries`.
+    return { type: 'watching', sinceMs, ...(isAbsent && supports(view.cluster, 'absentCanaries') && { reason: noSlot }) }
   }
   // Undefined for a manual canary.
   const atMs = promotionAtMs(service, canary)

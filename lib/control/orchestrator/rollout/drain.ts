@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
@@ -25,7 +25,7 @@ import { policyOf, policyOfSpec } from './policy.js'
  * @param holdMs How long tasks run that no other node can take.
  */
 export function drainOps(view: StoreView, node: Node, by: string | undefined, holdMs: number | undefined): readonly Op[] {
-  if (levelOf(view.cluster) < 3) return []
+  if (!supports(view.cluster, 'timedDrains')) return []
   if (node.availability === 'drain' && (holdMs === undefined || by !== undefined)) return []
   return [{ op: 'node.drain', id: node.id, timeoutMs: holdMs ?? defaultDrainTimeoutMs, isHolding: holdMs !== undefined }]
 }

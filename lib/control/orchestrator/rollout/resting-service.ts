@@ -1,6 +1,6 @@
 /** Recognises the services whose plan is certain to be empty, so that a deploy does not pay for planning all the others. */
 import { channel } from 'node:diagnostics_channel'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { instantReports } from '../../../model/tasks/reports.js'
@@ -43,7 +43,7 @@ export function isResting(view: StoreView, service: Service, nowMs: number, repo
 /** True for a replicated service that has no operation in progress, and whose plan depends on no other service. */
 function needsOnlyReplicas(view: StoreView, service: Service, { mode, placement }: ResolvedServiceSpec): boolean {
   const { spec, rollout } = service
-  if (levelOf(view.cluster) < 3 || mode.isGlobal || mode.job !== undefined) return false
+  if (!supports(view.cluster, 'rollouts') || mode.isGlobal || mode.job !== undefined) return false
   if (!isProven(service) || (rollout !== undefined && !hasEnded(rollout)) || openCanaryOf(service)) return false
   if (stopOf(view, service) || service.starting || service.cancelled || service.parked || service.rebalance) return false
   return !(spec.dependsOn?.length || spec.preDeploy || spec.availability || placement.with || placement.apartFrom)

@@ -5,9 +5,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import type { Service } from '../../../model/spec/service.js'
-import { type Rollout, trialSlotsLevel } from '../../../model/tasks/rollout.js'
+import type { Rollout } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
@@ -20,8 +20,8 @@ import { isHeld, type RolloutContext, type VersionTrial } from './context.js'
 import { placementMs } from './policy.js'
 
 /**
- * The most trial slots that are stored. Further ones are recognised by their tasks, as they are below feature level
- * `trialSlotsLevel`.
+ * The most trial slots that are stored. Further ones are recognised by their tasks, as they are without the capability
+ * `trialSlots`.
  */
 const storedMax = 100
 
@@ -58,7 +58,7 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
 
 /** Stores the slots, because ended tasks do not show which slot had the trial. */
 export function trialOps({ view, service: { id, rollout }, trial }: RolloutContext): readonly Op[] {
-  if (rollout === undefined || trial === undefined || levelOf(view.cluster) < trialSlotsLevel) return []
+  if (rollout === undefined || trial === undefined || !supports(view.cluster, 'trialSlots')) return []
   const slots = [...new Uint32Array(trial.slots).sort().subarray(0, storedMax)]
   return isDeepStrictEqual(slots, rollout.trialSlots ?? [])
     ? []

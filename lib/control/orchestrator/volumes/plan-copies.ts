@@ -5,10 +5,9 @@
 
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
+import { supports } from '../../../model/capabilities.js'
 import type { TransferPlan } from '../../../model/data/transfer.js'
 import { isActive } from '../../../model/data/transfer.js'
-import { localSnapshotsLevel } from '../../../model/data/volume-backup.js'
-import { levelOf } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
@@ -80,7 +79,7 @@ export function* planCopies(
 
 /** A second engine that is merely down or drained still counts, so that its absence shows as failed snapshots. */
 function isOnlyEngine(view: StoreView, { id }: Node): boolean {
-  if (levelOf(view.cluster) < localSnapshotsLevel) return false
+  if (!supports(view.cluster, 'localSnapshots')) return false
   return [...view.nodes()].every((node) => node.id === id || engineDriverOf(node) === undefined)
 }
 

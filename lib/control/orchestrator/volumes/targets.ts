@@ -4,9 +4,10 @@
  * volumes or directories concerned.
  */
 
+import { levelFor } from '../../../model/capabilities.js'
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
-import { describeData, marksLevel } from '../../../model/data/volume.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { describeData } from '../../../model/data/volume.js'
+import { nodeSupports } from '../../../model/level.js'
 import { driverBlocker, engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
@@ -17,7 +18,6 @@ import {
   type StackRef,
   stackConstraintOf,
   stackMoveCommand,
-  stackNodesLevel,
 } from '../../../model/stacks/stack-node.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -46,7 +46,7 @@ export function followersOf(view: StoreView, names: readonly string[]): readonly
 export function absenceOf(node: Node): string | undefined {
   if (node.state !== 'ready') return `${node.name} is ${node.state}`
   if (engineDriverOf(node) === undefined) return `${node.name} has no container engine`
-  return nodeLevelOf(node) < marksLevel ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
+  return !nodeSupports(node, 'volumeMarks') ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
 }
 
 /**
@@ -115,7 +115,7 @@ export function slotsOfStack(view: StoreView, stack: StackRef): readonly SlotRef
 
 function staysMessage(view: StoreView, stack: StackNode, to: Node): string {
   const stays = `stack ${stack.stack} runs in Compose mode on ${stack.node}`
-  if (!stacksMayMove(view)) return `${stays}, and changing that needs feature level ${stackNodesLevel}`
+  if (!stacksMayMove(view)) return `${stays}, and changing that needs feature level ${levelFor('stackNodes')}`
   return view.nodeByName(stack.node)?.state === 'down'
     ? `${stays}, which is down; bring it back, or give it up with \`skein node rm ${stack.node}\``
     : `${stays}; move it with \`${stackMoveCommand(stack, to.name)}\``

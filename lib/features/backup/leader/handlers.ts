@@ -7,7 +7,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
-import { pinsLevel } from '../../../model/data/volume-backup.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -69,7 +69,7 @@ export function offSiteHandlers(
     },
     'backups.pin': ({ name, isPinned }, context) =>
       once(context, async () => {
-        await levelReached(store, [{ what: 'a pinned backup', level: pinsLevel }], clock, { signal: context.signal })
+        await levelReached(store, [{ what: 'a pinned backup', level: levelFor('pins') }], clock, { signal: context.signal })
         const target = guardedTarget(deps, scheduledTarget(deps).stored)
         await callBeforeDeadline(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
         // The pin is stored on the target. This entry changes nothing, but puts the call into the audit trail.

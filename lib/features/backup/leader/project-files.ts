@@ -5,11 +5,12 @@
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { checksumOfFiles, knownBackups } from '../../../model/data/known-backups.js'
 import { projectFilesOf } from '../../../model/data/project-files.js'
 import { dataOf } from '../../../model/data/volume.js'
-import { type StackRef, stackNodesLevel } from '../../../model/stacks/stack-node.js'
+import type { StackRef } from '../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { FilesItem, LeftOut, RunFiles } from '../../../protocol/contract/data/off-site.js'
 import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
@@ -40,7 +41,7 @@ export function plannedFiles(view: StoreView): { readonly files: readonly RunFil
     projectPathsOf(view, stack).flatMap((project) => (project.isSkipped ? [] : { stack, project })),
   )
   // `stacksMayMove` tests for the feature level from which project files can be backed up.
-  const cure = stacksMayMove(view) ? 'back up with a newer skein command' : `upgrade to feature level ${stackNodesLevel}`
+  const cure = stacksMayMove(view) ? 'back up with a newer skein command' : `upgrade to feature level ${levelFor('stackNodes')}`
   const files = all.map(({ stack, project }) => ({
     stack: stack.stack,
     ...inNamespace(stack.namespace),

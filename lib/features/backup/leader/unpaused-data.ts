@@ -15,11 +15,11 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type BackupModeChoice, commandTasksOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
+import { supports } from '../../../model/capabilities.js'
 import { defaultCommandTimeoutMs, tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
-import { pipefailLevel } from '../../../model/data/off-site.js'
 import { sourceOf } from '../../../model/data/volume.js'
-import { levelOf, nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
@@ -36,11 +36,6 @@ import { throwIfAborted } from '../off-site/target.js'
 import { atMost, commandOutput, rereadError } from './command-output.js'
 import { pipefailAdvice, pipefailCheck } from './script-risks.js'
 
-/**
- * The feature level that these modes need. An older node archives a vanishing file as zeros, recognises no database, and cannot
- * kill a command.
- */
-const modesLevel = 7
 const pollMs = 500
 /** Exits with 0 if the path exists, with 3 if it does not, and with 4 if the task's user may not look there. */
 const findPathScript = `[ ! -e "$1" ] || exit 0; up=$1; until [ -e "$up/" ]; do up=\${up%/*}; done; [ -x "$up/" ] && exit 3; exit 4`
@@ -69,7 +64,7 @@ export class UnpausedData {
     const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
     const warnings: ArchiveWarnings = { omissions: [] }
     const { omissions } = warnings
-    if (nodeLevelOf(node) < modesLevel)
+    if (!nodeSupports(node, 'backupModes'))
       throw transferError(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
     const chunks =
       mode === 'live'
@@ -193,7 +188,7 @@ export class UnpausedData {
       )
     const view = store.view()
     const { withoutPipefail: recorded = [] } = view.backupHistory()
-    if (levelOf(view.cluster) < pipefailLevel || recorded.includes(binding) === isLacking) return
+    if (!supports(view.cluster, 'pipefailWarnings') || recorded.includes(binding) === isLacking) return
     const others = recorded.filter((name) => name !== binding && view.volume(name) !== undefined)
     const withoutPipefail = isLacking ? [...others, binding] : others
     await store.submit([{ op: 'backups.record', history: { withoutPipefail } }], { by: 'leader', signal })

@@ -1,5 +1,5 @@
+import { supports } from '../../../model/capabilities.js'
 import { checksumOf, checksumOfFiles } from '../../../model/data/known-backups.js'
-import { restorePointsLevel } from '../../../model/data/restore-point.js'
 import type { BackupManifest } from './manifest.js'
 
 /**
@@ -10,7 +10,7 @@ import type { BackupManifest } from './manifest.js'
 export function contentsOf({ level, volumes, files = [], missing }: BackupManifest) {
   return {
     saved: [...volumes.map(checksumOf), ...files.map(checksumOfFiles)],
-    ...(level >= restorePointsLevel && {
+    ...(supports(level, 'restorePoints') && {
       pausesMs: volumes.map(({ pausedMs = 0 }) => pausedMs),
       isIncomplete: missing.length > 0,
     }),

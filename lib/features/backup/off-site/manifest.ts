@@ -5,14 +5,13 @@
 import { SkeinError } from '../../../base/errors.js'
 import { releaseLevel } from '../../../base/version.js'
 import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
+import { supports } from '../../../model/capabilities.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
 import { ofNewerRelease } from '../faults.js'
 import { checksum } from '../header.js'
 import { objectName } from './layout.js'
 
-/** Format 2 compresses volumes. Every manager can read it from this feature level on. */
-export const compressionLevel = 7
 const newestFormat = 2
 /**
  * The size of one data object, and so the amount that a failed upload repeats. Smaller objects cost more requests and longer
@@ -85,7 +84,7 @@ export type BackupManifest = Read<typeof readManifest>
 
 export function headLine(head: BackupRunHeader): string {
   const json = JSON.stringify(head)
-  const format = head.level >= compressionLevel ? newestFormat : 1
+  const format = supports(head, 'compressedBackups') ? newestFormat : 1
   return `skein run ${format} ${checksum(json)} ${json}\n`
 }
 

@@ -13,7 +13,7 @@ import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/erro
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
 import { releaseVersion } from '../../../base/version.js'
-import { pinsLevel } from '../../../model/data/volume-backup.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
@@ -24,7 +24,6 @@ import { lanesAtOnce, lanesOf } from './lanes.js'
 import { headName, keyOf, manifestName, pinnedName, runName } from './layout.js'
 import {
   type BackupManifest,
-  compressionLevel,
   headLine,
   labelOf,
   type ManifestStream,
@@ -68,8 +67,8 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   const { clock, key } = deps
   const target = withOutageRetries(deps.target, clock, deps.onRetry)
   const plan = await planOf(deps)
-  if (deps.pin && plan.level < pinsLevel) {
-    const message = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
+  if (deps.pin && !supports(plan, 'pins')) {
+    const message = `a pinned backup needs feature level ${levelFor('pins')}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   deps.emit?.({ type: 'plan', ...presentBackupPlan(plan) })
@@ -93,7 +92,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
     const state = await readWithRetries(deps, writer, () => saveState(deps, writer))
     deps.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
     // The state arrives encrypted, so only the volumes can shrink.
-    if (plan.level >= compressionLevel) writer.startCompressing()
+    if (supports(plan, 'compressedBackups')) writer.startCompressing()
     const data = await saveVolumes(deps, writer, plan)
     const { cluster, level, wallMs: startedAtMs } = plan
     const manifest = {

@@ -4,8 +4,8 @@
  * limited time. Pure.
  */
 
-import { blobsLevel, type StoredBlob } from '../../../model/data/blob.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import type { StoredBlob } from '../../../model/data/blob.js'
+import { nodeLacks } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
@@ -81,7 +81,7 @@ export function blobStoresOf(view: StoreView): readonly Node[] {
     for (const node of holders) storedBytes.set(node, (storedBytes.get(node) ?? 0) + sizeBytes)
   const rank = (node: Node): number => 2 * Number(!isDurable(node)) + Number(node.availability === 'drain')
   return [...view.nodes()]
-    .filter((node) => node.state !== 'down' && nodeLevelOf(node, blobsLevel) >= blobsLevel)
+    .filter((node) => node.state !== 'down' && !nodeLacks(node, 'blobs'))
     .sort((a, b) => rank(a) - rank(b) || (storedBytes.get(a.id) ?? 0) - (storedBytes.get(b.id) ?? 0))
 }
 

@@ -3,8 +3,7 @@
  * the log. The other replicas compare it with their own results to detect divergence.
  */
 import type { Clock } from '../../../base/clock.js'
-import { digestLevel } from '../../../model/apps/machine.js'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { MachineCopy } from '../index.js'
@@ -34,7 +33,7 @@ export class DigestWriter {
   /** Call after the copy has answered a proposal. */
   served(copy: MachineCopy): void {
     const { clock, store } = this.#deps
-    if (this.#isStopped || this.#due.has(copy) || levelOf(store.view().cluster) < digestLevel) return
+    if (this.#isStopped || this.#due.has(copy) || !supports(store.view().cluster, 'machineDigests')) return
     this.#due.set(
       copy,
       clock.after(afterMs, () => void this.#write(copy)),

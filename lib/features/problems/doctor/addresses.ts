@@ -4,13 +4,12 @@
  * safe to proceed. Pure.
  */
 
-import { nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import {
   closedPortRemedy,
   type DialReport,
   dependentWorkers,
   describeCut,
-  dialLevel,
   dialRemedy,
   evaluatePairs,
   failureTolerance,
@@ -113,7 +112,7 @@ function closedPortIssues(context: DoctorContext, { dials }: DialReport): readon
 }
 
 function isOlder(node: Node): boolean {
-  return nodeLevelOf(node) < dialLevel
+  return !nodeSupports(node, 'dials')
 }
 
 function nodesWithIds(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {

@@ -7,7 +7,7 @@
  */
 
 import { formatMemory } from '../../../base/text/size-text.js'
-import { findLevel, softwareOf } from '../../../model/level.js'
+import { findLevel, nodeLacks, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
 import { formatRoundedDuration, type HostMeasure, hostMeasures, reachesThreshold } from '../../../model/nodes/host-measures.js'
 import { lockedOutRemedy } from '../../../model/nodes/node.js'
@@ -115,7 +115,7 @@ function findUnreadyNodes({ nodes, isStale }: DoctorContext): Finding {
       'wait a moment',
     ),
     ...nodeIssues(
-      ready.filter((node) => node.load !== undefined && !hasHealthData(node.load) && softwareOf(node)?.level === 1),
+      ready.filter((node) => node.load !== undefined && !hasHealthData(node.load) && nodeLacks(node, 'healthData')),
       'nodes-too-old',
       'check these manually',
       unknownIssue,

@@ -9,9 +9,9 @@ import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
-import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { queueMethods } from '../../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
@@ -144,7 +144,9 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     },
     'queues.handover': (params) => deps.handover.page(params),
     async *'queues.events'(request, { namespace, signal }) {
-      await levelReached(store, [{ what: `queue ${request.queue}: events`, level: jobSchedulesLevel }], deps.clock, { signal })
+      await levelReached(store, [{ what: `queue ${request.queue}: events`, level: levelFor('jobSchedules') }], deps.clock, {
+        signal,
+      })
       // A deposed leader must not tell a reader that it is listening.
       await deps.linearizable(deps.leaderWaitMs)
       await deps.handover.ready()

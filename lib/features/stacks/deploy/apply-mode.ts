@@ -9,18 +9,13 @@ import { dirname, isAbsolute } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { localPath } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
-import {
-  type ComposeDifference,
-  composeModeLevel,
-  modeLabels,
-  modeOfService,
-  type StackMode,
-} from '../../../model/stacks/stack-mode.js'
+import { type ComposeDifference, modeLabels, modeOfService, type StackMode } from '../../../model/stacks/stack-mode.js'
 import { isLoopback } from '../../../model/traffic/address-ranges.js'
 import { formatClaim } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -122,8 +117,8 @@ async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]):
 }
 
 async function rejectLowLevel(flow: Workflow): Promise<void> {
-  if (!(await isBelowLevel(flow, composeModeLevel))) return
-  const message = `Compose mode needs feature level ${composeModeLevel}; upgrade the managers (skein level show); nothing was changed`
+  if (!(await isBelowLevel(flow, 'composeMode'))) return
+  const message = `Compose mode needs feature level ${levelFor('composeMode')}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 

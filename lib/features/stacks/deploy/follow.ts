@@ -9,7 +9,7 @@ import type { ClientDeps } from '../../../control/client/calls.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { Workflow } from '../../../control/client/workflow.js'
-import { submissionLevel } from '../../../model/stacks/release-run.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { DeployResult, FollowReleaseOptions, StackEvent } from '../../../protocol/contract/stacks.js'
@@ -29,8 +29,8 @@ export async function followStack(deps: ClientDeps, stack: string, o: FollowRele
   if (release !== undefined && !(Number.isSafeInteger(release) && release >= 0))
     throw invalidOption('release', `${flow.name}: release: expected the number of a release`, release)
   const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
-  if (level >= submissionLevel) return await followRelease(flow, stack, release, { wait: true })
-  const message = `${flow.name} needs feature level ${submissionLevel}, and the cluster is at level ${level}; see skein level show`
+  if (supports(level, 'submittedReleases')) return await followRelease(flow, stack, release, { wait: true })
+  const message = `${flow.name} needs feature level ${levelFor('submittedReleases')}, and the cluster is at level ${level}; see skein level show`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 

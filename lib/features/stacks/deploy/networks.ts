@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { routedLevel } from '../../../model/routed/network.js'
+import { levelFor } from '../../../model/capabilities.js'
 import type { Stack, StackNetwork } from '../../../model/stacks/loaded-stack.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { chooseRouting, type RoutingOption } from '../routing/choose.js'
@@ -79,7 +79,7 @@ export async function planSubnets(
 }
 
 async function rejectBelowLevel(flow: Workflow, what: string): Promise<void> {
-  if (!(await isBelowLevel(flow, routedLevel))) return
-  const message = `${what} needs feature level ${routedLevel}; upgrade the managers (skein level show); nothing was changed`
+  if (!(await isBelowLevel(flow, 'routedNetworks'))) return
+  const message = `${what} needs feature level ${levelFor('routedNetworks')}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

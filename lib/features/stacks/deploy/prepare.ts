@@ -6,6 +6,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { isFirstLevel, levelFor, supports } from '../../../model/capabilities.js'
 import { findLevel } from '../../../model/level.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -240,24 +241,26 @@ async function fitToFeatureLevel(
   current: readonly { readonly spec: ServiceSpec }[],
   specs: readonly ServiceSpec[],
 ): Promise<readonly ServiceSpec[]> {
-  if (specs.every((spec) => levelOfSpec(spec) === 1)) return specs
+  if (specs.every((spec) => isFirstLevel(levelOfSpec(spec)))) return specs
   const { cluster } = flow
   const { level = 1 } = await cluster.clusterStatus(flow.call)
-  if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
+  if (specs.every((spec) => fitsLevel(spec, level))) return specs
   // Keep the specs unless a manager is known to hold the level back. A new cluster raises its level by itself, and a write waits
   // for that.
   const levelCheck = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
   if (levelCheck.type !== 'stay' || levelCheck.because.every(({ why }) => why === 'unknown')) return specs
   const needing = (needed: number): string => `feature level ${needed}, and the cluster is at level ${level} (skein level show)`
   return specs.map((inputSpec) => {
-    if (levelOfSpec(inputSpec) <= level) return inputSpec
+    if (fitsLevel(inputSpec, level)) return inputSpec
     const before = current.find(({ spec }) => spec.name === inputSpec.name)?.spec
     const labelled = routedByLabels?.includes(inputSpec.name)
       ? withoutRouteOptions(inputSpec, level, before)
       : { spec: inputSpec, without: [] }
-    const { spec, without: extras } = level < 5 ? withoutEngineExtras(labelled.spec) : { ...labelled, without: [] }
+    const { spec, without: extras } = !supports(level, 'engineExtras')
+      ? withoutEngineExtras(labelled.spec)
+      : { ...labelled, without: [] }
     const without = [...labelled.without, ...extras]
-    if (levelOfSpec(spec) <= level) {
+    if (fitsLevel(spec, level)) {
       flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(inputSpec))}`)
       return spec
     }
@@ -270,11 +273,11 @@ async function fitToFeatureLevel(
       ...rest
     } = spec
     const older = { ...rest, task }
-    const newest = newestFieldOf(spec)
-    const needs = needing(newest.level)
+    const needs = needing(levelOfSpec(spec))
     // Only releases below level 3 ignored these keys. Dropping them from a newer file would deploy something else.
-    if (newest.level > 3 || levelOfSpec(older) > level) {
-      const message = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
+    const isNewerFile = !fitsLevel(spec, levelFor('containers'))
+    if (isNewerFile || !fitsLevel(older, level)) {
+      const message = `${spec.name} needs ${needs}, because of ${newestFieldOf(isNewerFile ? spec : older).path}; nothing was changed`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
     }
     const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
@@ -282,6 +285,10 @@ async function fitToFeatureLevel(
     flow.note('level', `${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
     return older
   })
+}
+
+function fitsLevel(spec: ServiceSpec, level: number): boolean {
+  return levelOfSpec(spec) <= level
 }
 
 /**
@@ -297,9 +304,9 @@ function withoutRouteOptions(
   readonly without: readonly string[]
 } {
   const { routes = [], ...spec } = inputSpec
-  const isLimited = level < 6 && routes.some(({ rateLimit }) => rateLimit !== undefined)
+  const isLimited = !supports(level, 'rateLimits') && routes.some(({ rateLimit }) => rateLimit !== undefined)
   if (isLimited && !before?.routes?.length) return { spec, without: ["routes, because Traefik's labels give them a rateLimit"] }
-  if (isLimited || level >= 5) return { spec: inputSpec, without: [] }
+  if (isLimited || supports(level, 'routeOptions')) return { spec: inputSpec, without: [] }
   if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels set access rules on them"] }
   const older = routes.map(({ host, path, port, stripPath, tls }) => omitUndefined({ host, path, port, stripPath, tls }))
   const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))

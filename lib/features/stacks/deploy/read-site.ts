@@ -8,12 +8,12 @@ import { hostname } from 'node:os'
 import { isSkeinError } from '../../../base/errors.js'
 import { machineId } from '../../../base/machine-id.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { type Capability, supports } from '../../../model/capabilities.js'
 import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { composeModeLevel } from '../../../model/stacks/stack-mode.js'
 import { type ModeContext, projectSourcesOf, type SurveyedHost } from '../mode/context.js'
 
 export async function readModeContext(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<ModeContext> {
@@ -43,7 +43,7 @@ export async function readHosts(
   )
   const { items: nodes } = await flow.cluster.nodes.list(flow.call)
   const request = { stack: name, machine: machineId(), networks, sources }
-  const { items: surveys } = (await isBelowLevel(flow, composeModeLevel))
+  const { items: surveys } = (await isBelowLevel(flow, 'composeMode'))
     ? { items: [] }
     : await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name }).catch(noneIfOlder)
   // Check the local disk too, because the peer's user may lack access to the project. Paths with `files` belong to a stack that
@@ -66,12 +66,12 @@ export async function readHosts(
 }
 
 /**
- * Whether the cluster's feature level (the set of features that all managers support) is too low, and will stay so. Managers that
- * have not registered yet (`unknown`) do not count: a new cluster raises its level automatically, and writes wait for that.
+ * Whether the cluster's feature level is too low for the capability, and will stay so. Managers that have not registered yet
+ * (`unknown`) do not count: a new cluster raises its level automatically, and writes wait for that.
  */
-export async function isBelowLevel({ cluster, call }: Workflow, needed: number): Promise<boolean> {
+export async function isBelowLevel({ cluster, call }: Workflow, capability: Capability): Promise<boolean> {
   const { level = 1 } = await cluster.clusterStatus(call)
-  if (level >= needed) return false
+  if (supports(level, capability)) return false
   const levelCheck = findLevel({ level }, (await cluster.nodes.list(call)).items)
   return levelCheck.type === 'stay' && !levelCheck.because.every(({ why }) => why === 'unknown')
 }

@@ -6,12 +6,12 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
 import { carriedTemplateOf, withCarriedTemplate } from '../../../model/stacks/carried-volumes.js'
-import { containerReuseLevel, shareContainers } from '../../../model/stacks/container-reuse.js'
+import { shareContainers } from '../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
@@ -101,7 +101,7 @@ export async function recreateService(
 
 /** Resolves with false if there is nothing to discard. */
 async function discard(flow: Workflow, services: readonly Service[]): Promise<boolean> {
-  if (services.length === 0 || levelOf(await flow.cluster.clusterStatus(flow.call)) < containerReuseLevel) return false
+  if (services.length === 0 || !supports(await flow.cluster.clusterStatus(flow.call), 'containerReuse')) return false
   for (const { id } of services) await flow.calls.call('services.discardContainers', { ref: id }, flow.call, { name: flow.name })
   return true
 }

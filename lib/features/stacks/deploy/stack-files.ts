@@ -13,7 +13,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { localPath, relative, resolve } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { digestsOfFiles } from '../../../model/data/blob.js'
-import { copyPathOf, filesLevel } from '../../../model/data/files.js'
+import { copyPathOf } from '../../../model/data/files.js'
 import type { FilesMount, Mount } from '../../../model/data/mount.js'
 import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
@@ -120,7 +120,8 @@ class FilesPlan {
     const all = groupsOf(name, paths, specs)
     // If the feature level is too low for uploads, keep only the paths that explicitly ask for one. Their specs are rejected
     // later, with an error that names the field.
-    const groups = all.length > 0 && (await isBelowLevel(this.#flow, filesLevel)) ? all.filter(({ send }) => send === true) : all
+    const groups =
+      all.length > 0 && (await isBelowLevel(this.#flow, 'uploadedFiles')) ? all.filter(({ send }) => send === true) : all
     const around = { specs, running: this.#running, bound: await this.#boundPaths(groups) }
     for (const group of groups) {
       const sent = await this.#uploadedSourceOf(group, around)
@@ -157,7 +158,7 @@ class FilesPlan {
   async result(): Promise<StackFiles> {
     const { cluster, call } = this.#flow
     const digests = [...new Set(this.#read.map(({ upload }) => upload.digest))]
-    const canSend = digests.length > 0 && !(await isBelowLevel(this.#flow, filesLevel))
+    const canSend = digests.length > 0 && !(await isBelowLevel(this.#flow, 'uploadedFiles'))
     const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
     const lacks = (name: string, { digest }: BlobUpload): boolean =>
       missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)

@@ -7,9 +7,10 @@
 import { isSkeinError } from '../../../base/errors.js'
 import { encode } from '../../../base/wire/codec.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { supports } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
-import { builtImagesLevel, builtImagesMax, type ReleaseIntent } from '../../../model/stacks/release-run.js'
+import { builtImagesMax, type ReleaseIntent } from '../../../model/stacks/release-run.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import { levelOfCluster, releasesOver } from '../releases.js'
 import type { OpenRelease } from '../run/open-release.js'
@@ -46,7 +47,7 @@ export async function runOnLeader(
     // `claim` renews this deploy's exclusive claim on the stack, and returns call options with its fencing token.
     for (const batch of more) await releases.stage({ ...ref, specs: batch }, await release.claim())
     // An older manager rejects a field that it does not know.
-    const namesImages = builtImages.length > 0 && (await levelOfCluster(flow, flow.call)) >= builtImagesLevel
+    const namesImages = builtImages.length > 0 && supports(await levelOfCluster(flow, flow.call), 'builtImages')
     const { signal: _signal, ...call } = await release.claim()
     const { remainingMs } = flow
     flow.throwIfAborted()

@@ -4,17 +4,11 @@
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
-import {
-  containerKeyOf,
-  containerReuseLevel,
-  newContainerText,
-  shareContainers,
-  startFirstText,
-} from '../../../model/stacks/container-reuse.js'
+import { containerKeyOf, newContainerText, shareContainers, startFirstText } from '../../../model/stacks/container-reuse.js'
 import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
 import { updateOrderOf } from '../../../model/tasks/update-order.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -50,7 +44,7 @@ export async function warnOfOlderNode(flow: Workflow, specs: readonly ServiceSpe
   const stackNode = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
   if (stackNode === undefined) return
   const node = (await flow.cluster.nodes.list(flow.call)).items.find(({ name }) => name === stackNode)
-  if (node?.description?.software !== undefined && nodeLevelOf(node) < containerReuseLevel)
+  if (node?.description?.software !== undefined && !nodeSupports(node, 'containerReuse'))
     flow.warn(
       'mode',
       `${stackNode} runs an older release, so every restart erases a container's files outside volumes; upgrade it`,

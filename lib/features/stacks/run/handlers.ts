@@ -12,21 +12,14 @@ import type { CallContext, Handlers } from '../../../control/manager/api/handler
 import { checkChange } from '../../../control/manager/api/namespace-policy.js'
 import { presentService } from '../../../control/manager/api/present/present.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { levelOf } from '../../../model/level.js'
+import { supports } from '../../../model/capabilities.js'
 import { rejectUnsent } from '../../../model/spec/checks/check-files.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { rejectTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
-import {
-  awaitedVersions,
-  builtImagesLevel,
-  builtImagesMax,
-  mapSpecs,
-  nextStep,
-  type ReleaseRun,
-} from '../../../model/stacks/release-run.js'
+import { awaitedVersions, builtImagesMax, mapSpecs, nextStep, type ReleaseRun } from '../../../model/stacks/release-run.js'
 import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
 import { rejectViolations } from '../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -99,7 +92,7 @@ export function releaseRunHandlers({
           place,
           submitter: withoutUndefined(submitter),
           ...(withinMs !== undefined && { deadlineAtMs: store.time.peek() + withinMs }),
-          ...(builtImages && levelOf(view().cluster) >= builtImagesLevel && { builtImages }),
+          ...(builtImages && supports(view().cluster, 'builtImages') && { builtImages }),
           ...(rejectedImages.length > 0 && { rejectedImages }),
         }
         const ops = [

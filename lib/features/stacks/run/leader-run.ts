@@ -17,10 +17,10 @@ import { idFrom } from '../../../control/manager/api/object-id.js'
 import { type ControllerLoop, type ControllerRound, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { startedTasksOf } from '../../../control/orchestrator/index.js'
+import { supports } from '../../../model/capabilities.js'
 import { truncateEventText } from '../../../model/event.js'
-import { levelOf } from '../../../model/level.js'
 import { OptionWarnings } from '../../../model/option-warnings.js'
-import { awaitsCompletion, isScheduled, migrationStepsLevel } from '../../../model/spec/migration.js'
+import { awaitsCompletion, isScheduled } from '../../../model/spec/migration.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
@@ -33,7 +33,6 @@ import {
   type ReleaseStepResult,
   writtenBy,
 } from '../../../model/stacks/release-run.js'
-import { cancelledRunLevel } from '../../../model/tasks/job-run.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -108,7 +107,7 @@ class LeaderRun {
   /** A migration that has not begun when its release gives up must not change the schema later, with nobody watching. */
   #cancellations(run: ReleaseRun, step: ReleaseStep, op: Op): readonly Op[] {
     if (op.op !== 'release.fail' || !isMigrationStep(step) || !givingUpCodes.includes(op.failure.error.code)) return []
-    if (levelOf(this.#deps.store.view().cluster) < cancelledRunLevel) return []
+    if (!supports(this.#deps.store.view().cluster, 'cancelledRuns')) return []
     const written = writtenBy(run, 'write', 'retry')
     return step.names.flatMap((name) => written.get(name) ?? []).map((version) => ({ op: 'migration.cancel', ...version }))
   }
@@ -172,7 +171,7 @@ class LeaderRun {
   #isMigrating(name: string): boolean {
     const view = this.#deps.store.view()
     const service = view.serviceByName(name, this.#ref.namespace)
-    if (service === undefined || levelOf(view.cluster) < migrationStepsLevel) return false
+    if (service === undefined || !supports(view.cluster, 'migrationSteps')) return false
     // The services that awaited it have been updated or pruned by now.
     const wasAwaited = [...this.#planner.found.values()].some(
       ({ spec }) => awaitsCompletion(spec, name) && !isScheduled(service.spec),

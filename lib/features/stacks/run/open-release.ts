@@ -11,9 +11,10 @@ import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/erro
 import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
 import { timeoutCodes } from '../../../control/client/waiting/goals.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { supports } from '../../../model/capabilities.js'
 import { truncateEventText } from '../../../model/event.js'
 import type { Note } from '../../../model/stacks/note.js'
-import { claimMs, type Release, type ReleaseStage, releaseResultsLevel } from '../../../model/stacks/release.js'
+import { claimMs, type Release, type ReleaseStage } from '../../../model/stacks/release.js'
 import { storedWarnings } from '../../../model/stacks/release-warnings.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
@@ -168,7 +169,7 @@ export class OpenRelease {
     const hasCode =
       !this.#hasEnded &&
       outcome === 'failed' &&
-      (await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0)) >= releaseResultsLevel
+      supports(await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0), 'releaseResults')
     const ofError = hasCode && error instanceof SkeinError && { code: error.code }
     await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : truncateEventText(firstLine), ...ofError })
   }

@@ -12,6 +12,7 @@ import { goalAfter, type ServiceGoal } from '../../../control/client/follow/goal
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import type { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { supports } from '../../../model/capabilities.js'
 import { awaitsCompletion } from '../../../model/spec/migration.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
@@ -153,7 +154,7 @@ async function changeService(context: StepContext, step: ServiceStep): Promise<R
     if (current) await fenced(context, step, (call) => services.remove(current.id, call))
     return current
   }
-  if (type === 'switch' && ((await flow.cluster.clusterStatus(flow.call)).level ?? 1) < 5) return undefined
+  if (type === 'switch' && !supports(await flow.cluster.clusterStatus(flow.call), 'routeTakeover')) return undefined
   const spec =
     type === 'return-routes' ? current && (await withLostRoutes(context, current.spec)) : specOfStep(planner, step, current)
   if (spec === undefined) return undefined

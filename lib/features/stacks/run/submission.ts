@@ -5,8 +5,7 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { levelOf } from '../../../model/level.js'
-import { migrationStepsLevel } from '../../../model/spec/migration.js'
+import { supports } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
 import {
@@ -80,7 +79,7 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
     isRollback,
     // On the leader, a service and its successor may declare the same route or port.
     sharesAddresses: true,
-    ...(levelOf(view.cluster) >= migrationStepsLevel && { awaitsMigrations: true }),
+    ...(supports(view.cluster, 'migrationSteps') && { awaitsMigrations: true }),
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import * as v from 'valibot'
+import { supports } from '../../../model/capabilities.js'
 import {
   copyPrefix,
   copyVolumeOf,
@@ -18,8 +19,6 @@ import { legIdsOf } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { type DataCopy, isActive } from '../../../model/data/transfer.js'
 import { isPath, ownerOfData, sourceOf } from '../../../model/data/volume.js'
-import { pinsLevel } from '../../../model/data/volume-backup.js'
-import { levelOf } from '../../../model/level.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { scopeOf } from '../../../model/tenants/scope.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -100,7 +99,7 @@ export function missingMetadata(
 
 /** The metadata of snapshots that were pinned or unpinned since. A volume's labels cannot change, so it is written anew. */
 export function outdatedMetadata(view: StoreView, inventory: SnapshotInventory): readonly string[] {
-  if (levelOf(view.cluster) < pinsLevel) return []
+  if (!supports(view.cluster, 'pins')) return []
   const pins = new Map(settledIn(view, inventory).map(({ id, isPinned = false }) => [id, isPinned]))
   return metadataIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? metadataVolumeOf(id) : []))
 }
@@ -118,7 +117,7 @@ export function foundOps(view: StoreView, inventory: SnapshotInventory, copiesMa
     if (!hasData || !hasChanged) return []
     const found: Op = { op: 'spare.found', id, node: inventory.node, ...metadata }
     // Metadata may be out of date, so its pin applies only if there is no record.
-    const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel
+    const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined && supports(view.cluster, 'pins')
     return pins ? [found, { op: 'spare.pin', id, isPinned }] : [found]
   })
   return byCopy

@@ -14,8 +14,7 @@ import {
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import type { NodeEngines } from '../../../control/manager/engines/engines.js'
 import { sourceOf } from '../../../model/data/volume.js'
-import { nodeLevelOf } from '../../../model/level.js'
-import { disksLevel } from '../../../model/nodes/disk.js'
+import { nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -167,5 +166,5 @@ export class DiskController {
 }
 
 function supportsMeasuring(node: Node): boolean {
-  return nodeLevelOf(node) >= disksLevel
+  return nodeSupports(node, 'disks')
 }

@@ -17,8 +17,8 @@ import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { chunksOf } from '../../../control/orchestrator/chunks.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
-import { marksLevel, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
-import { levelOf, nodeLevelOf } from '../../../model/level.js'
+import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
+import { levelOf, nodeLevelOf, nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
@@ -102,7 +102,7 @@ export class SlotVolumeController {
 
   async #round({ view, submit }: ControllerRound): Promise<NextRound> {
     for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
-    const nodes = this.#deps.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
+    const nodes = this.#deps.engines.nodes().filter((node) => nodeSupports(node, 'volumeMarks'))
     const automatic = byNode(view.automaticVolumes(), ({ name }) => volumeOwnerOf(view, name)?.node)
     const retired = byNode(view.dataCopies(), (copy) =>
       copy.retired && !copy.isDropped ? nodeOfCopy(view, copy)?.id : undefined,

@@ -10,9 +10,10 @@ import { idFrom } from '../../../control/manager/api/object-id.js'
 import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { isMeantToRun } from '../../../control/orchestrator/task-predicates.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { isActive } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
-import { type StackNode, stackConstraintOf, stackNodesLevel } from '../../../model/stacks/stack-node.js'
+import { type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { isAllowed } from '../../../model/tenants/tenant.js'
@@ -107,7 +108,7 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
 function stackNamed(view: StoreView, { namespace }: CallContext, name: string): StackNode {
   if (!stacksMayMove(view)) {
-    const message = `moving a stack or restoring its project files needs feature level ${stackNodesLevel}; upgrade the managers (skein level show)`
+    const message = `moving a stack or restoring its project files needs feature level ${levelFor('stackNodes')}; upgrade the managers (skein level show)`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   const of = { stack: name, ...inNamespace(namespace) }

@@ -6,18 +6,10 @@
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { supports } from '../../../model/capabilities.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { Admission } from '../../../model/data/volume.js'
-import {
-  acceptedWritersLevel,
-  describeData,
-  displaySourceOf,
-  isPath,
-  type SlotData,
-  sourceOf,
-  type VolumeBinding,
-} from '../../../model/data/volume.js'
-import { levelOf } from '../../../model/level.js'
+import { describeData, displaySourceOf, isPath, type SlotData, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
@@ -80,7 +72,7 @@ export async function admitTask(
     engines.callAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
   ])
   const ops: Op[] = []
-  const service = levelOf(view.cluster) >= acceptedWritersLevel ? view.service(task.service)?.spec.name : undefined
+  const service = supports(view.cluster, 'acceptedWriters') ? view.service(task.service)?.spec.name : undefined
   for (const [index, { binding, isWritten }] of mounted.entries()) {
     const { name } = binding
     const inspection = inspections[index]

@@ -9,11 +9,10 @@ import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopBlockerOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
-import { safeguardsLevel } from '../../../model/data/restore.js'
+import { supports } from '../../../model/capabilities.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { DataCopy, TransferPlan } from '../../../model/data/transfer.js'
 import { bindCommand, describeData, shellName, sourceOf } from '../../../model/data/volume.js'
-import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
@@ -137,7 +136,7 @@ export function returnPlan(view: StoreView, id: string, name: string): TransferP
   const lacks = `the ${describeData(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
   const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
   return {
-    ...(copy.isTried && levelOf(view.cluster) >= safeguardsLevel && { warnings: [warning] }),
+    ...(copy.isTried && supports(view.cluster, 'restoreSafeguards') && { warnings: [warning] }),
     id,
     kind: 'return',
     names: copy.names,

@@ -17,14 +17,14 @@ import { isServing } from '../../../control/orchestrator/task-predicates.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isLost } from '../../../model/data/rebuild.js'
-import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
+import { isMidway, legIdOf, noUndoWarning } from '../../../model/data/restore.js'
 import { isSlotVolume, retiredPrefix, withoutEngineName } from '../../../model/data/slot-volume.js'
 import { ageText, type DataCopy, isActive, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/transfer.js'
-import { levelOf } from '../../../model/level.js'
 import { describeTransferReason } from '../../../model/reasons/transfer.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { canSee, inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
@@ -240,7 +240,8 @@ export function transferHandlers(
           dropIfFull(dataCopy, error),
         )
         const older = olderSnapshotMessage(deps.store, name, copy, dataCopy)
-        if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw transferError(`${older}; name it with --copy`)
+        if (older !== undefined && !supports(view().cluster, 'restoreSafeguards'))
+          throw transferError(`${older}; name it with --copy`)
         const newer = backupAfter(dataCopy.atMs)
         const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, name, plan.to))]
         if (older !== undefined) warnings.push(`${older}, and is restored instead`)
@@ -391,8 +392,10 @@ function untouchedBy(view: StoreView, { spare = '', names }: Transfer): readonly
 function presentRestore(view: StoreView, transfer: Transfer): Partial<VolumeTransfer> {
   const { leg, parts } = transfer
   const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
-  const isUnguarded = levelOf(view.cluster) < safeguardsLevel && parts.some(({ overwrites }) => overwrites)
-  const warnings = isUnguarded ? [noUndoWarning(`the cluster is below feature level ${safeguardsLevel}`)] : transfer.warnings
+  const isUnguarded = !supports(view.cluster, 'restoreSafeguards') && parts.some(({ overwrites }) => overwrites)
+  const warnings = isUnguarded
+    ? [noUndoWarning(`the cluster is below feature level ${levelFor('restoreSafeguards')}`)]
+    : transfer.warnings
   return {
     ...(leg && isActive(transfer) && { leg }),
     ...(warnings && { warnings }),

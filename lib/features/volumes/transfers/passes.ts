@@ -12,6 +12,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
+import { supports } from '../../../model/capabilities.js'
 import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isMidway } from '../../../model/data/restore.js'
@@ -19,7 +20,6 @@ import type { Transfer } from '../../../model/data/transfer.js'
 import { describeData, isPath, unseenMark } from '../../../model/data/volume.js'
 import { backupDefaults } from '../../../model/data/volume-backup.js'
 import { saysDiskIsFull } from '../../../model/legacy-text/transfer.js'
-import { levelOf } from '../../../model/level.js'
 import { taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
@@ -198,7 +198,8 @@ async function warnOf(deps: PassDeps, id: string, texts: readonly string[], sign
   const view = deps.store.view()
   const omissions = [...new Set(texts)].slice(0, omissionsMax)
   const isKnown = omissions.join() === (view.transfer(id)?.omissions ?? []).join()
-  if (!isKnown && levelOf(view.cluster) >= 6) await submitAll(deps, [{ op: 'transfer.omit', id, omissions }], signal)
+  if (!isKnown && supports(view.cluster, 'transferOmissions'))
+    await submitAll(deps, [{ op: 'transfer.omit', id, omissions }], signal)
 }
 
 /**

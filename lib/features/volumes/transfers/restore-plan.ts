@@ -5,11 +5,10 @@
 
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
-import { safeguardsLevel } from '../../../model/data/restore.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { type DataCopy, isWithin, type TransferPart, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, isPath, sourceOf } from '../../../model/data/volume.js'
-import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { withServiceValues } from '../../../model/tasks/task-templates.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
@@ -140,8 +139,8 @@ function choose(view: StoreView, candidates: readonly Candidate[], { name, force
       `the ${describeData(name)} is inside ${named.source}, which is restored as a whole; name that, or add --all`,
     )
   const spared = candidates.find((each) => !chosen.includes(each))
-  if (spared !== undefined && levelOf(view.cluster) < safeguardsLevel) {
-    const message = `a restore of the ${describeData(name)} without the ${describeData(spared.names[0] ?? '')} needs feature level ${safeguardsLevel}`
+  if (spared !== undefined && !supports(view.cluster, 'restoreSafeguards')) {
+    const message = `a restore of the ${describeData(name)} without the ${describeData(spared.names[0] ?? '')} needs feature level ${levelFor('restoreSafeguards')}`
     throw transferError(`${message}; upgrade all managers, or restore both with --all`)
   }
   const intact = force ? undefined : chosen.find(({ state }) => state === 'data')

@@ -7,11 +7,12 @@
 import { timerMaxMs } from '../../../base/clock.js'
 import { formatMemory } from '../../../base/text/size-text.js'
 import { type RestoreSpace, spaceForRestore } from '../../../control/orchestrator/volumes/restore-space.js'
+import { supports } from '../../../model/capabilities.js'
 import { isCopyPath } from '../../../model/data/files.js'
-import { noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
+import { noUndoWarning } from '../../../model/data/restore.js'
 import type { DataCopy, Transfer, TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
-import { levelOf, nodeLevelOf } from '../../../model/level.js'
+import { nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
@@ -44,7 +45,7 @@ export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, pre
     throw transferError(
       `the ${describeData(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
-  if (levelOf(deps.store.view().cluster) < safeguardsLevel) return plan
+  if (!supports(deps.store.view().cluster, 'restoreSafeguards')) return plan
   const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
   const consequence = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
   const unstaged = `there is not enough disk space to fetch the snapshot before the tasks stop; if ${from.nodeName} is lost meanwhile, ${consequence}`
@@ -100,7 +101,7 @@ export async function damageOf(
 }
 
 function canCheck(node: Node | undefined): node is Node {
-  return node !== undefined && nodeLevelOf(node) >= safeguardsLevel
+  return node !== undefined && nodeSupports(node, 'restoreSafeguards')
 }
 
 /**

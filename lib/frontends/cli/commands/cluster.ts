@@ -4,6 +4,7 @@
  */
 import { Argument, type Command } from 'commander'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { supports } from '../../../model/capabilities.js'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { ProblemList } from '../../../protocol/contract/insight/problems.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -32,9 +33,9 @@ async function status(session: CliSession): Promise<ExitCode> {
   // `level` is the cluster's feature level: the set of features that all managers support. Details that need a higher one are not
   // requested.
   const [services, list, backups] = await Promise.all([
-    isForPeople && !response.stale && (response.level ?? 1) >= 5 ? serviceLines(session) : [],
+    isForPeople && !response.stale && supports(response, 'serviceSummaries') ? serviceLines(session) : [],
     isForPeople || session.output.options.format !== 'table' ? problemsOf(session, response) : 'not asked',
-    (response.level ?? 1) >= 6 ? backupsOf(session) : undefined,
+    supports(response, 'offSiteBackups') ? backupsOf(session) : undefined,
   ])
   const isKnown = typeof list !== 'string'
   const lines = isKnown ? problemLines(list, session.deps.clock.wallMs()) : [`problems not known: ${list}`]

@@ -4,8 +4,9 @@
  */
 
 import * as v from 'valibot'
-import { isScheduleId, jobSchedulesLevel, scheduleIdMessage } from '../../../model/apps/job-schedule.js'
+import { isScheduleId, scheduleIdMessage } from '../../../model/apps/job-schedule.js'
 import { isInRange, isName, isNewJob, type NewJob, queueNameMessage, rangeMessage } from '../../../model/apps/queue.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { defineMethod, returns } from '../define.js'
 import { count } from '../schemas.js'
 
@@ -68,7 +69,7 @@ const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => is
  * Any peer or client may call these, but an access key needs at least the role `coordinator`. `level` is the feature level
  * (cluster-wide API version) that introduced them.
  */
-const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: jobSchedulesLevel } as const
+const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: levelFor('jobSchedules') } as const
 
 /**
  * A method is a write unless `effect` says otherwise.

@@ -8,15 +8,8 @@
  */
 
 import * as v from 'valibot'
-import {
-  claimKinds,
-  claimNameBytesMax,
-  handBackLevel,
-  leaderDuty,
-  leaseMsMax,
-  leaseMsMin,
-  runErrorCharsMax,
-} from '../../../model/apps/lease.js'
+import { claimKinds, claimNameBytesMax, leaderDuty, leaseMsMax, leaseMsMin, runErrorCharsMax } from '../../../model/apps/lease.js'
+import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -247,8 +240,8 @@ export interface ClaimGrant {
 export interface LeaseResponse {
   readonly wallMs: number
   /**
-   * The cluster is at the feature level `handBackLevel`, so every manager supports `leases.announceStop` and the other additions
-   * of that level.
+   * The cluster has the capability `handBack`, so every manager supports `leases.announceStop` and the other additions of
+   * its feature level.
    */
   readonly hasHandBack?: true
 }
@@ -318,7 +311,7 @@ export const leaseMethods = {
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 6,
+    level: levelFor('idleWorkers'),
     lane: 'claims',
   }),
   /** Announces that a queue worker, or the holder of a cron job, starts no new work and is finishing what it has. */
@@ -327,7 +320,7 @@ export const leaseMethods = {
     target: ['lease', 'work'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: handBackLevel,
+    level: levelFor('handBack'),
     lane: 'claims',
   }),
   /** With `isExpired`, the lease's jobs wait a moment for the holder's late reports. */

@@ -7,6 +7,7 @@
 import * as v from 'valibot'
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
 import { isMachineName, machineNameMessage, messageBytesMax } from '../../../model/apps/machine.js'
+import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -190,7 +191,7 @@ export const machineMethods = {
     target: ['name'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 4,
+    level: levelFor('stateMachines'),
     isQueued: true,
   }),
   /** `message` is encoded plain data. */
@@ -200,7 +201,7 @@ export const machineMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 4,
+    level: levelFor('stateMachines'),
     isQueued: true,
   }),
   'machines.list': defineMethod({
@@ -209,7 +210,7 @@ export const machineMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 4,
+    level: levelFor('stateMachines'),
     isList: true,
     isQueued: true,
   }),
@@ -219,7 +220,7 @@ export const machineMethods = {
     access: 'operators',
     keyRole: 'admin',
     audit: 'changes',
-    level: 4,
+    level: levelFor('stateMachines'),
     isQueued: true,
   }),
 }

@@ -9,16 +9,13 @@
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
 import { lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
-import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { transactionItemsMax } from '../../../model/apps/kv.js'
-import { handBackLevel } from '../../../model/apps/lease.js'
 import {
   endOutcomes,
   errorCharsMax,
   isInRange,
   isName,
   isNewJob,
-  jobControlLevel,
   jobStates,
   jobsPerCommand,
   type NewJob,
@@ -30,6 +27,7 @@ import {
   resultBytesMax,
   stackCharsMax,
 } from '../../../model/apps/queue.js'
+import { levelFor } from '../../../model/capabilities.js'
 import { type Call, requestIdCharsMax } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -417,7 +415,7 @@ export const queueMethods = {
     params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
     target: ['queue'],
     ...appMethodTraits,
-    level: jobControlLevel,
+    level: levelFor('jobControl'),
     lane: 'claims',
     isBrief: true,
   }),
@@ -427,7 +425,7 @@ export const queueMethods = {
     result: returns<number>(),
     target: [],
     ...appMethodTraits,
-    level: jobSchedulesLevel,
+    level: levelFor('jobSchedules'),
   }),
   /** A new leader fetches its predecessor's in-memory backlog of events. */
   'queues.handover': handoverMethod,
@@ -442,7 +440,7 @@ export const queueMethods = {
     effect: 'stream',
     servedBy: 'leader',
     ...appMethodTraits,
-    level: jobSchedulesLevel,
+    level: levelFor('jobSchedules'),
   }),
   /** Wakes the worker, and lists its revoked attempts. False is a keep-alive. Ends with the leader's term. */
   'queues.follow': defineMethod({
@@ -529,7 +527,7 @@ export const queueMethods = {
     result: returns<number>(),
     target: { of: ({ queue, ids }) => [queue, ids?.length, ...(ids ?? []).toSorted()] },
     ...appMethodTraits,
-    level: jobControlLevel,
+    level: levelFor('jobControl'),
     audit: 'refusals',
     isQueued: true,
   }),
@@ -538,7 +536,7 @@ export const queueMethods = {
     result: returns<number>(),
     target: { of: ({ queue, ids }) => [queue, ids.length, ...ids.toSorted()] },
     ...appMethodTraits,
-    level: handBackLevel,
+    level: levelFor('handBack'),
     audit: 'refusals',
     isQueued: true,
   }),

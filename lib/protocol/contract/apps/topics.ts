@@ -5,14 +5,8 @@
 
 import * as v from 'valibot'
 import type { BacklogPage } from '../../../model/apps/backlog-pages.js'
-import {
-  batchMessagesMax,
-  handoverLevel,
-  messageBytesMax,
-  smallMessageBytesMax,
-  type TopicPage,
-  topicsMax,
-} from '../../../model/apps/topic.js'
+import { batchMessagesMax, messageBytesMax, smallMessageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
+import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import { bytes, count } from '../schemas.js'
@@ -71,7 +65,7 @@ export const handoverMethod = defineMethod({
   stale: 'always',
   access: 'managers',
   keyRole: 'none',
-  level: handoverLevel,
+  level: levelFor('topicHandover'),
 })
 
 /**

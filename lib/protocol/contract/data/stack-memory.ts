@@ -5,9 +5,10 @@
  */
 
 import * as v from 'valibot'
+import { levelFor } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { RejectedImage } from '../../../model/stacks/release-run.js'
-import { type ImagePin, retainedServicesLevel, retainedServicesMax } from '../../../model/stacks/retained-service.js'
+import { type ImagePin, retainedServicesMax } from '../../../model/stacks/retained-service.js'
 import { defineMethod, returns } from '../define.js'
 import { shortText, spec } from '../schemas.js'
 
@@ -30,7 +31,7 @@ export interface StackMemory {
  * The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature
  * level (cluster-wide API version) that introduced the methods.
  */
-const deployers = { access: 'operators', keyRole: 'deployer', level: retainedServicesLevel } as const
+const deployers = { access: 'operators', keyRole: 'deployer', level: levelFor('retainedServices') } as const
 /** `target` lists the parameters that a retry with the same request id must repeat. */
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(retainedServicesMax))

@@ -4,7 +4,7 @@
  */
 
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import { preDeployNameOf } from '../../../../model/spec/one-off.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Visibility } from '../../../../model/tenants/namespace.js'
@@ -25,8 +25,8 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
   const { kept: _, ...request } = query
   const { signal } = context
   const { store, clock, agentLogs: open } = deps
-  const isRetained = levelOf(store.view().cluster) >= 5
-  if (request.head !== undefined && levelOf(store.view().cluster) < 6) {
+  const isRetained = supports(store.view().cluster, 'retainedLogs')
+  if (request.head !== undefined && !supports(store.view().cluster, 'logHead')) {
     const message = 'reading logs forward (head) needs feature level 6; see skein level show'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }

@@ -4,12 +4,11 @@
  * each quota that services need, and `more` is what one object adds to a quota, or frees if negative.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { sealingBytesMax } from '../../../../model/data/secret.js'
-import { levelOf } from '../../../../model/level.js'
 import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { QuotaCredit, Release } from '../../../../model/stacks/release.js'
-import { submissionLevel } from '../../../../model/stacks/release-run.js'
 import { type Namespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { QuotaName } from '../../../../model/tenants/quota.js'
 import type { CheckedChange, SizedPayload } from '../../../../protocol/contract/namespaces.js'
@@ -119,7 +118,7 @@ export function forecastOf(
   if (tenant === undefined) return {}
   const ends = new Map(removed.map((name) => [name, noDemand]))
   // From level 7 the record also lists each service, and about one step for each change.
-  const listed = levelOf(view.cluster) < submissionLevel ? 0 : 2 * (services.length + removed.length) + 1
+  const listed = !supports(view.cluster, 'submittedReleases') ? 0 : 2 * (services.length + removed.length) + 1
   let comingBytes = (removed.length + listed) * entryBytes
   for (const inputSpec of services) {
     const { spec, resolved } = resolveServiceSpec(inputSpec)

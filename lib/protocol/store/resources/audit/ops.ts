@@ -4,7 +4,8 @@
  */
 
 import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
-import { type AuditFacts, auditLevel } from '../../../../model/tenants/audit.js'
+import { levelFor } from '../../../../model/capabilities.js'
+import type { AuditFacts } from '../../../../model/tenants/audit.js'
 import { displayTime } from '../../display-time.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -28,7 +29,7 @@ export const auditFields: Reader<AuditFacts> = object({
 export const auditOps = {
   /** For calls that change no table. A change carries its entry in `CommandHead.audit`. */
   'audit.add': operation(
-    { level: auditLevel, isAnonymous: true, fields: { entries: array(auditFields) } },
+    { level: levelFor('audit'), isAnonymous: true, fields: { entries: array(auditFields) } },
     (draft, { entries }) => {
       for (const fields of entries) addToAudit(draft, fields)
     },

@@ -5,9 +5,9 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, object, optional, string } from '../../../../base/wire/decode.js'
-import { checksumOf, knownBackups, lastCopiesLevel, withBackup } from '../../../../model/data/known-backups.js'
-import { type BackupHistory, scheduleId as key, pipefailLevel } from '../../../../model/data/off-site.js'
-import { levelOf } from '../../../../model/level.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
+import { checksumOf, knownBackups, withBackup } from '../../../../model/data/known-backups.js'
+import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
 import { projectChecksums } from '../stack/queries.js'
@@ -49,14 +49,17 @@ export const backupOps = {
       const record: BackupHistory = { ...draft.tables.backupHistory(), ...history }
       draft.write({ kind: 'backupHistory', key, record })
     },
-    ({ history }) => ({ what: 'an off-site backup', level: history.withoutPipefail === undefined ? 6 : pipefailLevel }),
+    ({ history }) => ({
+      what: 'an off-site backup',
+      level: history.withoutPipefail === undefined ? 6 : levelFor('pipefailWarnings'),
+    }),
   ),
   /**
-   * Adds a finished backup to the bounded list of known backups. The newest backup of each project file, and from
-   * `lastCopiesLevel` of each volume, stays listed however old it is. Both are identified by checksums of their names.
+   * Adds a finished backup to the bounded list of known backups. The newest backup of each project file, and with the
+   * capability `lastCopies` of each volume, stays listed however old it is. Both are identified by checksums of their names.
    */
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
-    const volumes = levelOf(draft.tables.cluster) < lastCopiesLevel ? [] : [...draft.tables.volumes()]
+    const volumes = !supports(draft.tables.cluster, 'lastCopies') ? [] : [...draft.tables.volumes()]
     const needed = [...projectChecksums(draft.tables), ...volumes.map(({ name }) => checksumOf({ binding: name }))]
     const was = draft.tables.backupHistory()
     draft.write({

@@ -3,15 +3,15 @@
  * it. `binding` is the name under which the store records the volume or directory.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import { checksumOf, knownBackups } from '../../../../model/data/known-backups.js'
-import { type RestorePoint, restorePointsLevel } from '../../../../model/data/restore-point.js'
-import { levelOf } from '../../../../model/level.js'
+import type { RestorePoint } from '../../../../model/data/restore-point.js'
 import type { StoreView } from '../../view.js'
 import { copiesOf, nodeOfCopy } from '../transfer/queries.js'
 
 /** Whether all managers run a release that records restore points. */
 export function recordsRestorePoints(view: StoreView): boolean {
-  return levelOf(view.cluster) >= restorePointsLevel
+  return supports(view.cluster, 'restorePoints')
 }
 
 /** Newest first. */

@@ -5,8 +5,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, natural, number, object, oneOf, optional, type Reader, string } from '../../../../base/wire/decode.js'
+import { supports } from '../../../../model/capabilities.js'
 import { checkClusterSettings } from '../../../../model/cluster.js'
-import { marksLevel } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
 import type { Access } from '../../../../model/nodes/access.js'
 import type { ClusterKey, Keyring } from '../../../../model/nodes/keyring.js'
@@ -128,14 +128,14 @@ export const clusterOps = {
       const { cluster, counters } = draft.tables
       if (cluster === undefined || level <= levelOf(cluster)) return
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, level, ...(expect !== undefined && { expect }) } })
-      // From `marksLevel` on, the cluster records which node has the data of host paths, and which services have data in their
+      // With `volumeMarks`, the cluster records which node has the data of host paths, and which services have data in their
       // image's VOLUMEs. Fill that in for existing services.
-      if (levelOf(cluster) < marksLevel && level >= marksLevel) {
+      if (!supports(cluster, 'volumeMarks') && supports(level, 'volumeMarks')) {
         bindPathsInUse(draft)
         assumeImageVolumes(draft)
       }
       // From level 3 on there may be leases, which a new base would end.
-      if (fencesFromMs === undefined || levelOf(cluster) >= 3) return
+      if (fencesFromMs === undefined || supports(cluster, 'leases')) return
       draft.write({
         kind: 'counters',
         key: '',

@@ -3,10 +3,10 @@
  * data; an unbound volume may exist on several nodes.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { isPath, sourceOf } from '../../../../model/data/volume.js'
-import { levelOf } from '../../../../model/level.js'
-import { type DataSize, disksLevel } from '../../../../model/nodes/disk.js'
+import type { DataSize } from '../../../../model/nodes/disk.js'
 import type { StoreView } from '../../view.js'
 import { namespaceOfData, volumeOwnerOf } from '../volume/queries.js'
 
@@ -17,7 +17,7 @@ export interface NodeSizes {
 
 /** Whether the cluster's feature level supports recording disk usage. */
 export function knowsDisks(view: StoreView): boolean {
-  return levelOf(view.cluster) >= disksLevel
+  return supports(view.cluster, 'disks')
 }
 
 /** The id of this cluster, and the ids of the clusters that it was restored from. */

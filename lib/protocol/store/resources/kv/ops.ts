@@ -6,6 +6,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import type { KeyValue } from '../../../../model/apps/kv.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
@@ -34,7 +35,11 @@ const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string
 export const kvOps = {
   /** Rejects the command unless the key has this version and this value. */
   'kv.check': operationInNamespace(
-    { level: 3, isAnonymous: true, fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) } },
+    {
+      level: levelFor('keyExpiry'),
+      isAnonymous: true,
+      fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) },
+    },
     ({ tables }, { key, version, value, namespace }) => {
       rejectOver('key', Buffer.byteLength(key), keyBytesMax)
       const found = tables.key(key, namespace)
@@ -52,10 +57,10 @@ export const kvOps = {
    * Follows the `kv.put` of the same key. The key is deleted after `ttlMs` or when its writer's lease ends, whichever comes
    * first.
    */
-  'kv.lifetime': operationInNamespace({ level: 3, isAnonymous: true, fields: lifetime }, setKeyLifetime),
+  'kv.lifetime': operationInNamespace({ level: levelFor('keyExpiry'), isAnonymous: true, fields: lifetime }, setKeyLifetime),
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
   'kv.increment': operationInNamespace(
-    { level: 3, isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
+    { level: levelFor('keyExpiry'), isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
     (draft, { by, ttlMs, ...ref }) => {
       const { key, namespace } = ref
       const found = draft.tables.key(key, namespace)
@@ -81,7 +86,7 @@ export const kvOps = {
     draft.result = Number(isLive)
   }),
   /** Deletes at most `count` expired keys, earliest first. */
-  'kv.expire': operation({ level: 3, isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
+  'kv.expire': operation({ level: levelFor('keyExpiry'), isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
     let left = count
     for (const record of draft.tables.keyLifetimes.expiring()) {
       if (left-- === 0 || !isExpired(record, draft)) return

@@ -9,7 +9,6 @@ import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import {
   claimKinds,
-  handBackLevel,
   keyIn,
   type LeaseClaim,
   type LeaseRecord,
@@ -17,7 +16,7 @@ import {
   nameKey,
   ticketKey,
 } from '../../../../model/apps/lease.js'
-import { levelOf } from '../../../../model/level.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
@@ -65,20 +64,23 @@ export const leaseOps = {
       if (lease === undefined && reserveMs) shortenReservation(draft, id, reserveMs)
       if (lease !== undefined && lease.namespace === namespace) endLease(draft, lease, wallMs, expiryOf(lease, reserveMs))
     },
-    ({ reserveMs }) => (reserveMs === undefined ? undefined : { what: 'reserveMs', level: handBackLevel }),
+    ({ reserveMs }) => (reserveMs === undefined ? undefined : { what: 'reserveMs', level: levelFor('handBack') }),
   ),
   /**
    * Records that the holder is finishing `work`, a queue worker's id or a schedule's ticket, before it stops. Also drops earlier
    * announcements whose work has ended.
    */
-  'lease.stopping': operationInNamespace({ level: handBackLevel, fields: { lease: string, work: string } }, (draft, op) => {
-    const lease = leaseOf(draft, op.lease, op.namespace)
-    const running = unfinishedWork(draft.tables, lease.id)
-    const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
-    draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
-  }),
+  'lease.stopping': operationInNamespace(
+    { level: levelFor('handBack'), fields: { lease: string, work: string } },
+    (draft, op) => {
+      const lease = leaseOf(draft, op.lease, op.namespace)
+      const running = unfinishedWork(draft.tables, lease.id)
+      const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
+      draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
+    },
+  ),
   /** Records the task in which the holder runs. Ignores a task of another cluster or namespace. */
-  'lease.task': operationInNamespace({ level: 6, fields: { lease: string, task: string } }, (draft, op) => {
+  'lease.task': operationInNamespace({ level: levelFor('idleWorkers'), fields: { lease: string, task: string } }, (draft, op) => {
     const lease = leaseOf(draft, op.lease, op.namespace)
     const service = draft.tables.service(op.task.split('.')[0] ?? '')
     if (service !== undefined && service.namespace === lease.namespace)
@@ -170,7 +172,7 @@ function endLease(draft: StoreDraft, ended: LeaseRecord, wallMs: number, expiry?
  */
 export function recoverLeases(draft: StoreDraft): void {
   const { counters, cluster } = draft.tables
-  if (levelOf(cluster) < 3) return
+  if (!supports(cluster, 'leases')) return
   draft.write({
     kind: 'counters',
     key: '',

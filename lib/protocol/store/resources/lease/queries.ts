@@ -3,14 +3,14 @@
  * applying the Raft log and by other code on the managers.
  */
 
-import { handBackLevel, nameKey } from '../../../../model/apps/lease.js'
+import { nameKey } from '../../../../model/apps/lease.js'
 import { workerOf } from '../../../../model/apps/queue.js'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { StoreView } from '../../view.js'
 
 /** Whether the cluster's feature level lets a stopping process announce its stop and hand back its unfinished work. */
 export function hasHandBack(view: Pick<StoreView, 'cluster'>): boolean {
-  return levelOf(view.cluster) >= handBackLevel
+  return supports(view.cluster, 'handBack')
 }
 
 /**

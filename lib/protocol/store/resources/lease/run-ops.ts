@@ -7,17 +7,9 @@
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import {
-  type DutyRecord,
-  handBackLevel,
-  keyIn,
-  type LeaseClaim,
-  nameKey,
-  ticketKey,
-  type WorkRun,
-} from '../../../../model/apps/lease.js'
+import { type DutyRecord, keyIn, type LeaseClaim, nameKey, ticketKey, type WorkRun } from '../../../../model/apps/lease.js'
 import { mayStart, withSpan } from '../../../../model/apps/schedule-history.js'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
@@ -138,7 +130,7 @@ export function recordRelease(
   endedMs: number,
 ): void {
   if (claim.kind === 'lock' || claim.fence === undefined) return
-  const isInterrupted = how === 'interrupted' && levelOf(draft.tables.cluster) >= handBackLevel
+  const isInterrupted = how === 'interrupted' && supports(draft.tables.cluster, 'handBack')
   finish(draft, claim, () => true, {
     outcome: how === 'stopped' ? how : 'lost',
     endedMs,

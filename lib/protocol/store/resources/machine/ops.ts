@@ -17,6 +17,7 @@ import {
   tailBytesMax,
   tenantOf,
 } from '../../../../model/apps/machine.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { type LevelRequirement, type OpsOf, operation } from '../../operation.js'
@@ -40,7 +41,7 @@ const version = optional(natural)
 export const machineOps = {
   /** Creates the record unless it exists. */
   'machine.open': operation(
-    { level: 4, fields: { name: string, version } },
+    { level: levelFor('stateMachines'), fields: { name: string, version } },
     (draft, { name, version: own }) => {
       const { tables, version } = draft
       if (tables.machines.get(name) !== undefined) return
@@ -69,7 +70,7 @@ export const machineOps = {
   ),
   /** Appends a command to the tail. The outcome's `result` is the machine's id. */
   'machine.append': operation(
-    { level: 4, fields: { name: string, data: bytes, version } },
+    { level: levelFor('stateMachines'), fields: { name: string, data: bytes, version } },
     (draft, { name, data, version }) => {
       const machine = machineOf(draft, name)
       if (machine.lastIndex === draft.version) throw machineNotReady(name, 'a log entry holds only one of its commands')
@@ -91,7 +92,10 @@ export const machineOps = {
   ),
   /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
   'machine.piece': operation(
-    { level: 4, fields: { name: string, checkpoint: string, index: natural, number: natural, data: bytes } },
+    {
+      level: levelFor('stateMachines'),
+      fields: { name: string, checkpoint: string, index: natural, number: natural, data: bytes },
+    },
     (draft, { name, checkpoint: id, index, number, data }) => {
       const machine = machineOf(draft, name)
       const { checkpoint, pending, lastIndex } = machine
@@ -109,7 +113,7 @@ export const machineOps = {
   ),
   /** Switches to the pending checkpoint, and drops the commands that it includes. */
   'machine.switch': operation(
-    { level: 4, fields: { name: string, checkpoint: string, pieces: natural, version } },
+    { level: levelFor('stateMachines'), fields: { name: string, checkpoint: string, pieces: natural, version } },
     (draft, { name, checkpoint: id, pieces, version }) => {
       const machine = machineOf(draft, name)
       const { pending } = machine
@@ -147,7 +151,7 @@ export const machineOps = {
         write(draft, { ...machine, digest })
     },
   ),
-  'machine.remove': operation({ level: 4, fields: { name: string } }, (draft, { name }) => {
+  'machine.remove': operation({ level: levelFor('stateMachines'), fields: { name: string } }, (draft, { name }) => {
     const machine = machineOf(draft, name)
     dropPieces(draft, name, machine.checkpoint)
     dropPieces(draft, name, machine.pending)

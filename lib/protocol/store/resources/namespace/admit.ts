@@ -5,7 +5,7 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
 import { isClaimed, type QuotaCredit } from '../../../../model/stacks/release.js'
@@ -18,7 +18,6 @@ import {
   specViolations,
 } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
-import { commandSurgeLevel } from '../../../../model/tenants/quota.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
 import type { StoreView } from '../../view.js'
 import { demandIn, demandNames, demandOf, demandOfService, noDemand, type QuotaDemand } from './demand.js'
@@ -79,7 +78,7 @@ export function admitService(view: StoreView, write: ServiceWrite): void {
  * can label any job as one-off, so commands and rollouts share one bound.
  */
 function mayBorrow(view: StoreView, namespace: string, { id, spec }: ServiceWrite, more: QuotaDemand): boolean {
-  if (levelOf(view.cluster) < commandSurgeLevel || !isOneOff(spec) || view.service(id) !== undefined) return false
+  if (!supports(view.cluster, 'commandSurge') || !isOneOff(spec) || view.service(id) !== undefined) return false
   const isOneRun = more.tasks === 1 && spec.mode?.job !== 'global' && spec.mode?.schedule === undefined
   if (!isOneRun || spec.task.resources?.reserve !== undefined) return false
   const used = demandIn(view, namespace, 'unfinished')

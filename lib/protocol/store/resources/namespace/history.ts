@@ -4,15 +4,14 @@
  * be deleted.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import { blobsOfTask } from '../../../../model/data/blob.js'
-import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { lastRestorable, type Release, specsStoredBy } from '../../../../model/stacks/release.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { hasEnded, isProven, lastGood } from '../../../../model/tasks/rollout.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
-import { reclaimLevel } from '../../../../model/tenants/quota.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import type { StoreDraft } from '../../draft.js'
 import type { StoreView } from '../../view.js'
@@ -25,7 +24,7 @@ export const stillUsed = Number.POSITIVE_INFINITY
 
 /** Whether the cluster's feature level allows dropping history to free quota. */
 export function canReclaimHistory(view: Pick<StoreView, 'cluster'>): boolean {
-  return levelOf(view.cluster) >= reclaimLevel
+  return supports(view.cluster, 'quotaReclaim')
 }
 
 /** When the last release or version that needs a blob, secret or config was replaced. The keys are digests and ids. */

@@ -6,10 +6,9 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, natural, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { nameKey } from '../../../../model/apps/lease.js'
-import { disksLevel } from '../../../../model/nodes/disk.js'
-import { routedLevel } from '../../../../model/routed/network.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { defaultNamespace, namespacesMax } from '../../../../model/tenants/namespace.js'
-import { blockMetadataLevel, type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
+import { type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { type LevelRequirement, operation } from '../../operation.js'
@@ -72,7 +71,7 @@ export const namespaceOps = {
    * Revokes the namespace's access keys, and closes it to new objects. `features/namespaces/purge-controller` then deletes its
    * contents.
    */
-  'namespace.purge': operation({ level: 6, fields: { name: string } }, (draft, { name }) => {
+  'namespace.purge': operation({ level: levelFor('purges'), fields: { name: string } }, (draft, { name }) => {
     const was = findNamespace(draft.tables, name)
     if (was.isPurging) return
     for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
@@ -104,9 +103,10 @@ export const namespaceOps = {
 
 /** The feature level needed for the settings that are newer than the operations. */
 function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): LevelRequirement | undefined {
-  if (settings?.quota?.routedNetworks !== undefined) return { what: 'the quota routedNetworks', level: routedLevel }
-  if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: blockMetadataLevel }
-  return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
+  if (settings?.quota?.routedNetworks !== undefined)
+    return { what: 'the quota routedNetworks', level: levelFor('routedNetworks') }
+  if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: levelFor('blockMetadata') }
+  return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: levelFor('disks') }
 }
 
 function rejectContents(view: StoreView, name: string): void {

@@ -5,8 +5,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { needOfNote } from '../../../../model/object-note.js'
-import { routedLevel } from '../../../../model/routed/network.js'
 import { networkViolations, rejectViolations } from '../../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import {
@@ -105,5 +105,5 @@ function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): LevelReq
 }
 
 function needOfRouting({ routedSubnet }: { readonly routedSubnet?: string }): LevelRequirement | undefined {
-  return routedSubnet === undefined ? undefined : { what: 'a routed network', level: routedLevel }
+  return routedSubnet === undefined ? undefined : { what: 'a routed network', level: levelFor('routedNetworks') }
 }

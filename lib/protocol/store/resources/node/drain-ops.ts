@@ -4,6 +4,7 @@
  */
 
 import { array, boolean, natural, number, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { stoppedNamesMax } from '../../../../model/tasks/rollout.js'
 import { operation } from '../../operation.js'
 
@@ -35,10 +36,13 @@ export const drainOps = {
     },
   ),
   /** Sets or clears `Node.shutdownAtMs`. Skips a node that was removed meanwhile. */
-  'node.shutdown': operation({ level: 7, fields: { id: string, isShuttingDown: boolean } }, (draft, { id, isShuttingDown }) => {
-    const node = draft.tables.node(id)
-    if (node === undefined || (node.shutdownAtMs !== undefined) === isShuttingDown) return
-    const { shutdownAtMs: _, ...rest } = node
-    draft.write({ kind: 'node', key: id, record: isShuttingDown ? { ...rest, shutdownAtMs: draft.atMs } : rest })
-  }),
+  'node.shutdown': operation(
+    { level: levelFor('shutdownDrains'), fields: { id: string, isShuttingDown: boolean } },
+    (draft, { id, isShuttingDown }) => {
+      const node = draft.tables.node(id)
+      if (node === undefined || (node.shutdownAtMs !== undefined) === isShuttingDown) return
+      const { shutdownAtMs: _, ...rest } = node
+      draft.write({ kind: 'node', key: id, record: isShuttingDown ? { ...rest, shutdownAtMs: draft.atMs } : rest })
+    },
+  ),
 }

@@ -17,6 +17,7 @@ import {
   string,
   transform,
 } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { isNodeRejected } from '../../../../model/cluster.js'
 import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
 import { orphanText } from '../../../../model/legacy-text/tasks.js'
@@ -31,7 +32,6 @@ import {
   nodesBytesMax,
   nodesMax,
 } from '../../../../model/nodes/node.js'
-import { stalledLevel } from '../../../../model/nodes/stalled-disk.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { withStatus } from '../../../../model/tasks/task-status.js'
 import type { StoreDraft } from '../../draft.js'
@@ -206,12 +206,15 @@ export const nodeOps = {
     },
   ),
   /** Records whether the node's disk has stopped accepting writes. Skips a node that was removed meanwhile. */
-  'node.stalled': operation({ level: stalledLevel, fields: { id: string, isStalled: boolean } }, (draft, { id, isStalled }) => {
-    const was = draft.tables.node(id)
-    if (was === undefined) return
-    const { isStalled: _, ...rest } = was
-    draft.write({ kind: 'node', key: id, record: isStalled ? { ...rest, isStalled } : rest })
-  }),
+  'node.stalled': operation(
+    { level: levelFor('stalledDisks'), fields: { id: string, isStalled: boolean } },
+    (draft, { id, isStalled }) => {
+      const was = draft.tables.node(id)
+      if (was === undefined) return
+      const { isStalled: _, ...rest } = was
+      draft.write({ kind: 'node', key: id, record: isStalled ? { ...rest, isStalled } : rest })
+    },
+  ),
   /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
   'node.remove': operation({ level: 1, fields: { id: string } }, removeNode),
   /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */

@@ -3,8 +3,8 @@
  * queue by namespace and name, and `lease` identifies a worker process. Pure.
  */
 
-import { defaultKeep, type JobRecord, jobControlLevel, jobHistoryLevel } from '../../../../model/apps/queue.js'
-import { levelOf } from '../../../../model/level.js'
+import { defaultKeep, type JobRecord } from '../../../../model/apps/queue.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { StoreView } from '../../view.js'
 import { startsLeft } from './rate.js'
 import type { QueueView } from './tables.js'
@@ -22,7 +22,7 @@ const heldMax = 10_000
 
 /** True if the cluster's feature level supports cancelling and replacing jobs, rate limits and late results. */
 export function hasJobControl(view: Pick<StoreView, 'cluster'>): boolean {
-  return levelOf(view.cluster) >= jobControlLevel
+  return supports(view.cluster, 'jobControl')
 }
 
 /** How many jobs may start now, on all workers together. */
@@ -62,7 +62,7 @@ export function backlogOf(queues: QueueView, key: string): number {
 
 /** True if the cluster's feature level lets jobs record the log index at which they were added (`addedIn`). */
 export function hasJobHistory(view: Parameters<typeof hasJobControl>[0]): boolean {
-  return levelOf(view.cluster) >= jobHistoryLevel
+  return supports(view.cluster, 'jobHistory')
 }
 
 /** The job that had this id just after the command with index `version`. Undefined if it is no longer known. */

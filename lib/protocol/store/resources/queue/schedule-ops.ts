@@ -8,7 +8,6 @@ import { array, boolean, natural, object, oneOf, optional, type Read, string } f
 import {
   isSameTiming,
   type JobScheduleRecord,
-  jobSchedulesLevel,
   nextDueMs,
   type ScheduleSpan,
   schedulesMax,
@@ -16,6 +15,7 @@ import {
 } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { asText, isFinished, jobKey } from '../../../../model/apps/queue.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -59,7 +59,7 @@ export const scheduleOps = {
   /** `job` has the schedule's id. `dueMs` counts only if the schedule is new, has finished, or changes its timing. The result is 1 if it is new. */
   'queue.schedule': operationInNamespace(
     {
-      level: jobSchedulesLevel,
+      level: levelFor('jobSchedules'),
       isAnonymous: true,
       fields: { queue: string, job: newJob, timing, runsMax: optional(natural), dueMs: optional(natural), wallMs: natural },
     },
@@ -86,7 +86,7 @@ export const scheduleOps = {
   ),
   /** Leaves the jobs that were added. The result is the number of removed schedules. */
   'queue.unschedule': operationInNamespace(
-    { level: jobSchedulesLevel, isAnonymous: true, fields: { queue: string, ids: array(string) } },
+    { level: levelFor('jobSchedules'), isAnonymous: true, fields: { queue: string, ids: array(string) } },
     (draft, { queue: name, ids, namespace }) => {
       const queue = keyIn(namespace, name)
       const keys = [...new Set(ids)].map((id) => jobKey(queue, id)).filter((key) => draft.tables.queues.schedules.get(key))
@@ -97,7 +97,7 @@ export const scheduleOps = {
   ),
   /** Ignores a firing whose schedule has been planned again, by an earlier leader's command for example. Is never refused. */
   'queue.fire': operation(
-    { level: jobSchedulesLevel, isAnonymous: true, fields: { firings: array(firing), wallMs: natural } },
+    { level: levelFor('jobSchedules'), isAnonymous: true, fields: { firings: array(firing), wallMs: natural } },
     (draft, { firings, wallMs }) => {
       const full = new Set<string | undefined>()
       for (const { queue, id, version, act, nextMs, isAfterGap = false } of firings) {

@@ -7,7 +7,7 @@
  */
 
 import { array, boolean, bytes, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
-import { handBackLevel, keyIn } from '../../../../model/apps/lease.js'
+import { keyIn } from '../../../../model/apps/lease.js'
 import {
   asText,
   dataBytesMax,
@@ -18,8 +18,8 @@ import {
   type JobError,
   type JobHold,
   type JobRecord,
-  jobControlLevel,
 } from '../../../../model/apps/queue.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -62,7 +62,7 @@ export const workOps = {
    */
   'queue.exchange': operationInNamespace(
     {
-      level: 5,
+      level: levelFor('queues'),
       isAnonymous: true,
       fields: { queue: string, lease: string, turn: string, ends: array(end), take: natural, mayBlock: optional(boolean) },
     },
@@ -80,8 +80,8 @@ export const workOps = {
       takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
     ({ ends, mayBlock }) => {
-      if (mayBlock) return { what: 'mayBlock', level: handBackLevel }
-      return ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined
+      if (mayBlock) return { what: 'mayBlock', level: levelFor('handBack') }
+      return ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: levelFor('jobControl') } : undefined
     },
   ),
   /**
@@ -89,7 +89,7 @@ export const workOps = {
    * changes are rejected, the job runs again.
    */
   'queue.endLate': operationInNamespace(
-    { level: jobControlLevel, isAnonymous: true, fields: { queue: string, ends: array(end) } },
+    { level: levelFor('jobControl'), isAnonymous: true, fields: { queue: string, ends: array(end) } },
     (draft, { queue, ends, namespace }) => {
       const [key, counts] = [keyIn(namespace, queue), {}]
       for (const each of ends) {

@@ -5,6 +5,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { loginScopeOf } from '../../../../model/data/image.js'
 import { operation } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
@@ -13,14 +14,14 @@ import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 export const registryOps = {
   /** Replaces any earlier credentials for the registry. The leader has encrypted the password. */
   'registry.login': operation(
-    { level: 3, fields: { id: string, username: string, sealed: bytes } },
+    { level: levelFor('registryCredentials'), fields: { id: string, username: string, sealed: bytes } },
     (draft, { id, username, sealed }) => {
       checkNamespace(draft.tables, loginScopeOf({ id }).namespace)
       draft.write({ kind: 'registry', key: id, record: { id, username, sealed, updatedAtMs: draft.atMs } })
     },
     (op) => needOfNamespace(loginScopeOf(op)),
   ),
-  'registry.logout': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
+  'registry.logout': operation({ level: levelFor('registryCredentials'), fields: { id: string } }, (draft, { id }) => {
     const { registry, namespace } = loginScopeOf({ id })
     if (draft.tables.registry(registry, namespace) === undefined) {
       const message = `registry ${registry}: ${namespace === undefined ? 'the cluster' : `namespace ${namespace}`} is not logged in there`

@@ -10,8 +10,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, optional, string } from '../../../../base/wire/decode.js'
-import { levelOf } from '../../../../model/level.js'
-import { fencesLevel, type HandoverCapacity, type StackFence } from '../../../../model/stacks/release.js'
+import { supports } from '../../../../model/capabilities.js'
+import type { HandoverCapacity, StackFence } from '../../../../model/stacks/release.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -82,7 +82,7 @@ export const fenceOps = {
  */
 export function overtakeAll(draft: StoreDraft, write: StackIdentity & Pick<StackFence, 'by' | 'kind' | 'remembers'>): void {
   const { tables, version } = draft
-  if (levelOf(tables.cluster) < fencesLevel) return
+  if (!supports(tables.cluster, 'releaseFences')) return
   // The new deploy may start the service that an overtaken rename has stopped.
   const room = write.kind === 'removal' ? undefined : tables.stackFence(write)?.room
   writeFence(draft, { ...write, place: version, writer: version, version }, room)

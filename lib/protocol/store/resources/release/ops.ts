@@ -20,18 +20,16 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import {
-  fencesLevel,
   isClaimed,
   lastRestorable,
   type Release,
   releaseOutcomes,
-  releaseResultsLevel,
   releaseStages,
   releasesRetained,
 } from '../../../../model/stacks/release.js'
-import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.js'
-import { retainedServicesLevel } from '../../../../model/stacks/retained-service.js'
+import { nextStep } from '../../../../model/stacks/release-run.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -51,12 +49,12 @@ const verdict = object({
   isRestorable: optional(boolean),
 })
 const levelForPlace = ({ place }: { readonly place?: number }) =>
-  place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
+  place === undefined ? undefined : { what: "a deploy's place in line", level: levelFor('releaseFences') }
 
 const levelForVerdict = (input: Read<typeof verdict> | undefined) =>
   (input?.code ?? input?.isRestorable) === undefined
     ? undefined
-    : { what: 'the verdict on a release', level: releaseResultsLevel }
+    : { what: 'the verdict on a release', level: levelFor('releaseResults') }
 
 export const releaseOps = {
   /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
@@ -122,9 +120,11 @@ export const releaseOps = {
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>
-      (op.partial && { what: 'a deploy of selected services', level: retainedServicesLevel }) ??
+      (op.partial && { what: 'a deploy of selected services', level: levelFor('retainedServices') }) ??
       levelForVerdict(op.replaced) ??
-      (op.request === undefined ? levelForPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
+      (op.request === undefined
+        ? levelForPlace(op)
+        : { what: 'the request id of a rollback', level: levelFor('submittedReleases') }),
   ),
   /**
    * Records the stage and outcome that a deploy reports. An overtaken deploy may still report its outcome, but may not write
@@ -166,7 +166,7 @@ export const releaseOps = {
       forgetRetainedServices(draft, draft.tables.retainedServicesOf(of))
       if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
     },
-    ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
+    ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: levelFor('releaseFences') }),
   ),
   /**
    * Begins a stack removal that retains the services' specs. The newest release gets its verdict, and the specs that it has not
@@ -174,7 +174,7 @@ export const releaseOps = {
    */
   'release.down': operation(
     {
-      level: retainedServicesLevel,
+      level: levelFor('retainedServices'),
       fields: { ...ofStack, by: string, keepsHistory: boolean, closed: optional(object({ id: string, verdict })) },
     },
     (draft, { closed, keepsHistory, ...of }) => {

@@ -6,9 +6,10 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Note } from '../../../../model/stacks/note.js'
-import { type Release, releaseResultsLevel } from '../../../../model/stacks/release.js'
+import type { Release } from '../../../../model/stacks/release.js'
 import { nextStep, type ReleaseRun, type ReleaseStep, withFailure } from '../../../../model/stacks/release-run.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -65,7 +66,8 @@ export const releaseRunOps = {
       const isRetained = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
       replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isRetained(digest)) ?? [] })
     },
-    ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: releaseResultsLevel }),
+    ({ warning }) =>
+      warning === undefined ? undefined : { what: 'the warnings of a release', level: levelFor('releaseResults') },
   ),
   /** Records that step `failure.at` has failed, and replaces the remaining steps with the `restoring` ones. */
   'release.fail': operation(

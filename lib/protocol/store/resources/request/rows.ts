@@ -14,8 +14,6 @@ import { type AppliedRequest, PutRunIndex } from './runs.js'
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsRetained = 32_768
 
-export const fingerprintsLevel = 7
-
 const outcomeForm: Form<CommandOutcome> = {
   pack: (outcome) => {
     if (!outcome.ok) return [outcome.code, outcome.message, outcome.detail ?? null]

@@ -5,14 +5,9 @@
 
 import { encode } from '../../../../base/wire/codec.js'
 import { anything, array, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
-import {
-  type ImagePin,
-  imageText,
-  type RetainedService,
-  retainedServicesLevel,
-  retainedServicesMax,
-} from '../../../../model/stacks/retained-service.js'
+import { type ImagePin, imageText, type RetainedService, retainedServicesMax } from '../../../../model/stacks/retained-service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
@@ -32,7 +27,7 @@ export const retainedServiceOps = {
   /** An entry without a pin forgets the service's prepared image. */
   'keptService.prepare': operation(
     {
-      level: retainedServicesLevel,
+      level: levelFor('retainedServices'),
       fields: { stack: string, namespace: optional(string), images: array(object({ name: string, pin: optional(pin) })) },
     },
     (draft, { stack, namespace, images }) => {

@@ -9,6 +9,7 @@
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import {
   type AddressBlock,
   allocateAddress,
@@ -16,7 +17,6 @@ import {
   blocksToWithdraw,
   isActive,
 } from '../../../../model/routed/allocate.js'
-import { routedLevel } from '../../../../model/routed/network.js'
 import type { RoutedNode } from '../../../../model/routed/plan.js'
 import { isTerminal, type Task } from '../../../../model/tasks/task.js'
 import type { RoutedNetwork } from '../../../../model/traffic/network.js'
@@ -30,14 +30,14 @@ import { brokenTunnelsOf } from './tunnels.js'
 
 export const routedOps = {
   /** Sets the range from which new networks get their subnets. Existing networks keep theirs. */
-  'routed.pool': operation({ level: routedLevel, fields: { routedPool: string } }, (draft, { routedPool }) => {
+  'routed.pool': operation({ level: levelFor('routedNetworks'), fields: { routedPool: string } }, (draft, { routedPool }) => {
     const { cluster } = draft.tables
     if (cluster !== undefined)
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, routedPool, version: draft.version } })
   }),
   /** Stores a node's WireGuard status: its key, the nodes that it cannot reach, and the store version that it has confirmed. */
   'routed.report': operation(
-    { level: routedLevel, isAnonymous: true, fields: { node: string, report: routedReport } },
+    { level: levelFor('routedNetworks'), isAnonymous: true, fields: { node: string, report: routedReport } },
     (draft, { node, report }) => {
       const { tables } = draft
       if (tables.node(node) === undefined) return

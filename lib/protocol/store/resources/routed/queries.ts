@@ -6,12 +6,12 @@
  */
 
 import { firstReleaseOf } from '../../../../base/version.js'
-import { nodeLevelOf } from '../../../../model/level.js'
+import { levelFor } from '../../../../model/capabilities.js'
+import { nodeSupports } from '../../../../model/level.js'
 import { isContainer } from '../../../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import { type AddressBlock, type AddressSpace, blockCountOf, blockSizeOf, capacityOf } from '../../../../model/routed/allocate.js'
-import { routedLevel } from '../../../../model/routed/network.js'
 import type { RoutedNode } from '../../../../model/routed/plan.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import type { RoutedNetwork } from '../../../../model/traffic/network.js'
@@ -31,7 +31,7 @@ export function routedNetworksOf(view: StoreView, task: Template | undefined): r
 
 /** True if the node can apply a routing plan and report on it, which needs a recent skein version and a container engine. */
 export function takesRoutedPlan(node: Node): boolean {
-  return nodeLevelOf(node) >= routedLevel && engineDriverOf(node) !== undefined
+  return nodeSupports(node, 'routedNetworks') && engineDriverOf(node) !== undefined
 }
 
 export function addressSpaceOf(view: StoreView, { id, routedSubnet }: RoutedNetwork): AddressSpace {
@@ -60,7 +60,8 @@ export function lastWithdrawal(blocks: readonly AddressBlock[]): number {
 
 /** Why the node cannot run containers on the network, with a hint. Undefined if it can. */
 export function routingBlocker(view: StoreView, node: Node, network: RoutedNetwork): string | undefined {
-  if (nodeLevelOf(node) < routedLevel) return `it needs skein ${firstReleaseOf(routedLevel)} or later; upgrade the node`
+  if (!nodeSupports(node, 'routedNetworks'))
+    return `it needs skein ${firstReleaseOf(levelFor('routedNetworks'))} or later; upgrade the node`
   if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'
   const report = view.routedNode(node.id)?.report
   if (report === undefined) return 'the node has not set up WireGuard yet'

@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import { rejectCycle } from '../../../../model/spec/checks/check-order.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameVersion } from '../../../../model/spec/spec-change.js'
@@ -23,7 +23,8 @@ type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
  * @throws {SkeinError} why an operation is refused
  */
 export function resolveServiceOps(view: StoreView, ops: readonly Op[]): readonly Op[] {
-  if (levelOf(view.cluster) < 2 || !ops.some(({ op }) => op === 'service.create' || op === 'service.update')) return ops
+  if (!supports(view.cluster, 'serviceWrites') || !ops.some(({ op }) => op === 'service.create' || op === 'service.update'))
+    return ops
   return ops.flatMap((op) => {
     if (op.op !== 'service.create' && op.op !== 'service.update') return op
     const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace

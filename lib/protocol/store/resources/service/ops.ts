@@ -20,16 +20,15 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
-import { levelOf } from '../../../../model/level.js'
 import type { AutoscaleRecord } from '../../../../model/spec/autoscale.js'
 import { mergeEnsureRecords } from '../../../../model/spec/ensure.js'
 import { type IdFinder, resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
 import { haveSameProgram, haveSameVersion } from '../../../../model/spec/spec-change.js'
 import { newestFieldOf } from '../../../../model/spec/spec-level.js'
-import { containerReuseLevel } from '../../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import { isReverted, type RollbackCause } from '../../../../model/tasks/rollout.js'
 import { runsOnce } from '../../../../model/tasks/short-runs.js'
@@ -123,7 +122,7 @@ export const serviceOps = {
     forgetSpecsOf(draft, was)
   }),
   /** Gives the service's next tasks new containers. Running tasks stay. */
-  'service.discardContainers': operation({ level: containerReuseLevel, fields: { id: string } }, (draft, { id }) => {
+  'service.discardContainers': operation({ level: levelFor('containerReuse'), fields: { id: string } }, (draft, { id }) => {
     const was = serviceOf(draft, id)
     draft.write({ kind: 'service', key: id, record: { ...was, discards: (was.discards ?? 0) + 1, updatedAtMs: draft.atMs } })
   }),
@@ -217,7 +216,7 @@ function addService(
     const message = `service ${spec.name} exists already; update it, or choose another name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'service', name: spec.name })
   }
-  const reusesContainers = modeOfService(spec) === 'compose' && levelOf(draft.tables.cluster) >= containerReuseLevel
+  const reusesContainers = modeOfService(spec) === 'compose' && supports(draft.tables.cluster, 'containerReuse')
   const record: Service = {
     id,
     spec,
@@ -293,7 +292,8 @@ function returnsToFinishedRun(view: StoreView, was: Service, spec: ServiceSpec, 
     return own !== undefined && haveSameProgram(own, resolved)
   }
   const wasRolledBack = was.rollout?.rollback !== undefined || isReverted(was)
-  if (levelOf(view.cluster) < 9 || !wasRolledBack || !runsOnce(spec) || hasTemplate(was.specVersion)) return false
+  if (!supports(view.cluster, 'rerunAfterRollback') || !wasRolledBack || !runsOnce(spec) || hasTemplate(was.specVersion))
+    return false
   return [...view.tasksOfService(was.id)].some(
     ({ observed, specVersion, slot, generation }) =>
       observed === 'complete' &&

@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { isProven, type PortCheck, restoresGood } from '../../../../model/tasks/rollout.js'
@@ -20,7 +20,7 @@ export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
 export function portWaitOf(view: StoreView, service: Service): PortWait | undefined {
   const { rollout, portCheck } = service
   // Port checks need feature level 6. A proven version has already run healthy for `monitorMs`.
-  if (levelOf(view.cluster) < 6 || isProven(service)) return undefined
+  if (!supports(view.cluster, 'portChecks') || isProven(service)) return undefined
   if (service.spec.update?.skipPortCheck || routedPortsOf(view, service).length === 0) return undefined
   if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
   const { state, task, why, atMs } = portCheck

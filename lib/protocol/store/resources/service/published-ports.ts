@@ -5,7 +5,7 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import { coversPort, type PortRange, portRanges } from '../../../../model/tenants/grants.js'
 import type { ResolvedPort } from '../../../../model/traffic/port.js'
@@ -37,7 +37,7 @@ type Sharing = 'handover' | 'rollback'
 export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec, sharing?: Sharing): ResolvedServiceSpec {
   if (spec.ports === undefined) return spec
   const [own, others] = [addressesOf(spec), relatedAddresses(view, id, spec)]
-  rejectTaken(view, id, spec, others, levelOf(view.cluster) < 7 ? undefined : sharing)
+  rejectTaken(view, id, spec, others, !supports(view.cluster, 'servedRoutes') ? undefined : sharing)
   const taken = new Set([...others, ...own].flatMap(({ claim }) => claim?.port ?? []))
   const before = view.spec(id, view.service(id)?.specVersion ?? 0)?.ports ?? []
   const pool = poolOf(view, spec.task.namespace)

@@ -9,6 +9,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import { levelOf } from '../../../../model/level.js'
 import { ensuredAfterRollback } from '../../../../model/spec/ensure.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
@@ -23,7 +24,6 @@ import {
   type Rollout,
   retainedVersionsMax,
   rolloutPhases,
-  trialSlotsLevel,
 } from '../../../../model/tasks/rollout.js'
 import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
 import type { StoreDraft } from '../../draft.js'
@@ -95,7 +95,7 @@ export const rolloutOps = {
    * superseded meanwhile.
    */
   'rollout.trial': operation(
-    { level: trialSlotsLevel, fields: { id: string, specVersion: natural, slots: array(natural) } },
+    { level: levelFor('trialSlots'), fields: { id: string, specVersion: natural, slots: array(natural) } },
     (draft, { id, specVersion, slots }) => {
       const service = draft.tables.service(id)
       if (service?.rollout?.specVersion === specVersion) writeRollout(draft, service, { ...service.rollout, trialSlots: slots })
@@ -169,11 +169,11 @@ export function withRollout(
   resolved?: ResolvedServiceSpec,
 ): Service {
   const level = levelOf(draft.tables.cluster)
-  if (level < 3 || !hasRollouts(next.spec)) return next
+  if (!supports(level, 'rollouts') || !hasRollouts(next.spec)) return next
   const isSameVersion = next.specVersion === was.specVersion
   const record = isSameVersion ? promotedIfDropped(next, was) : withNewVersion(draft, was, next, cause, resolved)
   // Record the settings that a later rollback must keep. Below feature level 6, that is only the scale.
-  if (level >= 6) return withLastingChanges(draft.tables, was, record, cause, resolved)
+  if (supports(level, 'lastingChanges')) return withLastingChanges(draft.tables, was, record, cause, resolved)
   const isScaled = isSameVersion && !isDeepStrictEqual([was.spec.mode, was.spec.autoscale], [next.spec.mode, next.spec.autoscale])
   return isScaled ? { ...record, scaledVersion: next.specVersion } : record
 }
@@ -189,7 +189,8 @@ function withNewVersion(
   const { specVersion } = next
   // `isTracked`: later changes that must survive a rollback to this version are recorded. `isProbed`: its ports were checked.
   const tracked =
-    levelOf(tables.cluster) >= 6 && ({ isTracked: true, ...(was.portCheck && { isProbed: true as const }) } as const)
+    supports(tables.cluster, 'lastingChanges') &&
+    ({ isTracked: true, ...(was.portCheck && { isProbed: true as const }) } as const)
   const replaced = tables.spec(was.id, was.specVersion)
   draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
   const verdict = cause?.failure === undefined ? verdictOnReplaced(tables, was, atMs) : 'failed'
@@ -204,7 +205,7 @@ function withNewVersion(
   const startsWithCanary =
     cause === undefined && next.spec.update?.canary !== undefined && good && program && !haveSameProgram(good, program)
   const canary = canaryAfter(was, startsWithCanary ? specVersion : undefined)
-  const formerCanaries = levelOf(tables.cluster) >= 8 ? formerCanariesOf(tables, was, canary?.fromVersion) : []
+  const formerCanaries = supports(tables.cluster, 'formerCanaries') ? formerCanariesOf(tables, was, canary?.fromVersion) : []
   const rollout: Rollout = {
     ...{ specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' },
     ...(canary && { canary }),

@@ -9,7 +9,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { array, optional, string } from '../../../../base/wire/decode.js'
-import { levelOf } from '../../../../model/level.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { acmeSecretName, RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
@@ -60,7 +60,7 @@ export const servedOps = {
     settleServed(draft)
   }),
   /** The host has a valid ACME certificate, which replaces the interim one. */
-  'routes.certified': operation({ level: 7, fields: { host: string } }, (draft, { host }) => {
+  'routes.certified': operation({ level: levelFor('acmeSwitch'), fields: { host: string } }, (draft, { host }) => {
     for (const { id, served } of [...draft.tables.services()])
       if (served?.certificates) writeServed(draft, id, { certificates: served.certificates.filter((each) => each.host !== host) })
   }),
@@ -82,7 +82,7 @@ export function writeAndUpdateServed(draft: StoreDraft, change: ServiceWrite, wr
   const [{ tables }, { id, resolved }] = [draft, change]
   const was = tables.service(id)
   const hasAddresses = (resolved.ports ?? was?.served ?? tables.spec(id, was?.specVersion ?? 0)?.ports) !== undefined
-  const served = hasAddresses && levelOf(tables.cluster) >= 7 ? servedAfter(tables, change) : undefined
+  const served = hasAddresses && supports(tables.cluster, 'servedRoutes') ? servedAfter(tables, change) : undefined
   write()
   if (served === undefined) return
   writeServed(draft, id, served)

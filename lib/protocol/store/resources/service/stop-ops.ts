@@ -5,12 +5,11 @@
  */
 
 import { boolean, natural, string } from '../../../../base/wire/decode.js'
-import { levelOf } from '../../../../model/level.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import { minReplicasAwake } from '../../../../model/spec/autoscale.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { cancelledRunLevel } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -25,13 +24,13 @@ import { verdictOnReplaced } from './version-verdict.js'
 
 /** A stop and a start change the service's `version`, so that a write which was planned before them conflicts. */
 export const stopOps = {
-  'service.stop': operation({ level: 8, fields: { id: string, by: string } }, (draft, { id, by }) => {
+  'service.stop': operation({ level: levelFor('stoppedServices'), fields: { id: string, by: string } }, (draft, { id, by }) => {
     const was = serviceOf(draft, id)
     cancelRelease(draft, was)
     if (was.stopped !== undefined) return
     const { atMs, version } = draft
     const record = { ...was, ...cancelledRun(was, atMs), ...frozenRollout(draft, was), stopped: { by, atMs }, version }
-    const cancels = levelOf(draft.tables.cluster) >= cancelledRunLevel && isUnfinishedMigration(draft.tables, was)
+    const cancels = supports(draft.tables.cluster, 'cancelledRuns') && isUnfinishedMigration(draft.tables, was)
     draft.write({
       kind: 'service',
       key: id,
@@ -41,7 +40,7 @@ export const stopOps = {
   }),
   /** Cancels a migration whose release has failed. Skips one that has changed or begun meanwhile. */
   'migration.cancel': operation(
-    { level: cancelledRunLevel, fields: { id: string, specVersion: natural } },
+    { level: levelFor('cancelledRuns'), fields: { id: string, specVersion: natural } },
     (draft, { id, specVersion }) => {
       const was = draft.tables.service(id)
       const hasBegun = [...draft.tables.tasksOfService(id)].some(
@@ -56,32 +55,38 @@ export const stopOps = {
     },
   ),
   /** `isChanged`: the same command has written the service. Skips a service that is not stopped. */
-  'service.start': operation({ level: 8, fields: { id: string, isChanged: boolean } }, (draft, { id, isChanged }) => {
-    const { stopped, ...was } = serviceOf(draft, id)
-    if (stopped === undefined) return
-    const { atMs, version } = draft
-    const { rollout, spec } = was
-    const record: Service = {
-      ...was,
-      ...wokenCount(draft, was),
-      ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
-      // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so that
-      // the old one does not run.
-      ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
-      startedAtMs: atMs,
-      // A schedule counts from this time, so the times that it has missed are skipped.
-      updatedAtMs: atMs,
-      version,
-    }
-    draft.write({ kind: 'service', key: id, record })
-  }),
+  'service.start': operation(
+    { level: levelFor('stoppedServices'), fields: { id: string, isChanged: boolean } },
+    (draft, { id, isChanged }) => {
+      const { stopped, ...was } = serviceOf(draft, id)
+      if (stopped === undefined) return
+      const { atMs, version } = draft
+      const { rollout, spec } = was
+      const record: Service = {
+        ...was,
+        ...wokenCount(draft, was),
+        ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
+        // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so that
+        // the old one does not run.
+        ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
+        startedAtMs: atMs,
+        // A schedule counts from this time, so the times that it has missed are skipped.
+        updatedAtMs: atMs,
+        version,
+      }
+      draft.write({ kind: 'service', key: id, record })
+    },
+  ),
   /** Records that a started service no longer waits for its dependencies. Skips a service that has changed since `version`. */
-  'service.started': operation({ level: 8, fields: { id: string, version: natural } }, (draft, { id, version }) => {
-    const was = draft.tables.service(id)
-    if (was?.version !== version) return
-    const { starting: _over, ...record } = was
-    draft.write({ kind: 'service', key: id, record })
-  }),
+  'service.started': operation(
+    { level: levelFor('stoppedServices'), fields: { id: string, version: natural } },
+    (draft, { id, version }) => {
+      const was = draft.tables.service(id)
+      if (was?.version !== version) return
+      const { starting: _over, ...record } = was
+      draft.write({ kind: 'service', key: id, record })
+    },
+  ),
 }
 
 /** A repeated stop cancels only a release that would start the service. */
@@ -102,7 +107,7 @@ function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, s
  */
 function cancelPreDeploy(draft: StoreDraft, service: Service): void {
   const { tables, atMs } = draft
-  const job = levelOf(tables.cluster) >= cancelledRunLevel ? preDeployJobOf(tables, service) : undefined
+  const job = supports(tables.cluster, 'cancelledRuns') ? preDeployJobOf(tables, service) : undefined
   if (job === undefined) return
   const tasks = [...tables.tasksOfService(job.id)]
   if (!tasks.some((task) => task.node !== undefined && isMeantToRun(task) && !isTerminal(task.observed))) return

@@ -4,7 +4,7 @@
  * Pure.
  */
 
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import {
@@ -27,7 +27,7 @@ type VersionVerdict = RetainedVersion['verdict']
 
 /** A version is good only if it has run healthy: the leader has recorded that, or its tasks show it now. */
 export function verdictOnReplaced(view: StoreView, service: Service, atMs: number): VersionVerdict {
-  if (levelOf(view.cluster) < 5) return verdictBelowLevel5(view, service)
+  if (!supports(view.cluster, 'provenVersions')) return verdictBelowLevel5(view, service)
   const { id, rollout } = service
   // `failed` lists the slots (replicas) in which the version failed, and `done` counts those in which it ran for `monitorMs`. A
   // finished rollout counts as failed only if the failures outnumber those.
@@ -54,7 +54,7 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
   // Only the leader knows whether a node has reported on the whole monitor period. It counts such slots as done.
   const isUnreported =
-    (levelOf(view.cluster) >= 7 && needsFullMonitorPeriod && isUnderWay(rollout) && rollout?.done === 0) ||
+    (supports(view.cluster, 'observedMonitoring') && needsFullMonitorPeriod && isUnderWay(rollout) && rollout?.done === 0) ||
     (wasUnobserved(service) && !rollout?.done)
   // The monitor period starts no earlier than the first accepted connection, so that must have happened by `latestMs` too.
   if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
@@ -67,7 +67,7 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
  * the time for which a node can be unresponsive without being marked down is added.
  */
 function requiredUptimeMs({ cluster }: StoreView, { spec, rollout }: Service): number {
-  const isUncounted = levelOf(cluster) >= 8 && rollout?.phase === 'paused' && rollout.done === 0
+  const isUncounted = supports(cluster, 'unobservedTasks') && rollout?.phase === 'paused' && rollout.done === 0
   return (spec.update?.monitorMs ?? defaultMonitorMs) + (isUncounted ? (cluster?.settings.pauseToleranceMs ?? 0) : 0)
 }
 

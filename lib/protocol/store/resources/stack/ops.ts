@@ -8,10 +8,11 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, optional, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { Transfer } from '../../../../model/data/transfer.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { onStackNode, type StackNode, type StackRef, stackNodesLevel } from '../../../../model/stacks/stack-node.js'
+import { onStackNode, type StackNode, type StackRef } from '../../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -35,7 +36,7 @@ const ofStack = { stack: string, namespace: optional(string) }
 export const stackOps = {
   /** Moves a stack that has no bound data on its current node. `has` lists the project files that the node `to` already has. */
   'stackNode.place': operation(
-    { level: stackNodesLevel, fields: { ...ofStack, from: string, to: string, has: array(string) } },
+    { level: levelFor('stackNodes'), fields: { ...ofStack, from: string, to: string, has: array(string) } },
     (draft, op) => {
       const { tables } = draft
       const was = stackNodeOf(tables, op)
@@ -47,7 +48,7 @@ export const stackOps = {
   ),
   /** The node has these project files. Skipped if the stack has left that node. */
   'stackNode.filesArrived': operation(
-    { level: stackNodesLevel, fields: { ...ofStack, node: string, paths: array(string) } },
+    { level: levelFor('stackNodes'), fields: { ...ofStack, node: string, paths: array(string) } },
     (draft, op) => {
       const was = draft.tables.stackNode(op)
       if (was?.node === op.node)
@@ -60,7 +61,7 @@ export const stackOps = {
   ),
   /** Records that a backup has read a project file or, if `why` is set, has failed to. */
   'stackNode.filesRead': operation(
-    { level: stackNodesLevel, isAnonymous: true, fields: { ...ofStack, path: string, why: optional(string) } },
+    { level: levelFor('stackNodes'), isAnonymous: true, fields: { ...ofStack, path: string, why: optional(string) } },
     (draft, { path, why, ...of }) => {
       const was = stackNodeOf(draft.tables, of)
       if (was === undefined) return

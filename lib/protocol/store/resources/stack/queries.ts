@@ -5,12 +5,12 @@
  * binding records which node has it. A rebuild is disaster recovery from a backup.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import { mountBackupAt } from '../../../../model/data/backup-mode.js'
 import { checksumOfFiles } from '../../../../model/data/known-backups.js'
 import { projectFilesOf } from '../../../../model/data/project-files.js'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { dataOf, isPath, shellName } from '../../../../model/data/volume.js'
-import { levelOf } from '../../../../model/level.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import {
@@ -20,7 +20,6 @@ import {
   type StackRef,
   stackConstraintOf,
   stackMoveCommand,
-  stackNodesLevel,
 } from '../../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { StoreView } from '../../view.js'
@@ -40,7 +39,7 @@ export interface ProjectPath {
 }
 
 export function stacksMayMove(view: StoreView): boolean {
-  return levelOf(view.cluster) >= stackNodesLevel
+  return supports(view.cluster, 'stackNodes')
 }
 
 /** Undefined unless the spec belongs to a stack in Compose mode. */

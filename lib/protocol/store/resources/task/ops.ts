@@ -8,15 +8,15 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { TaskObservation } from '../../../../model/command.js'
 import { describeData } from '../../../../model/data/volume.js'
 import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
-import { levelOf } from '../../../../model/level.js'
 import { readTaskReason } from '../../../../model/reasons/read-task.js'
 import { changesHealth, isDelayed, isUnready } from '../../../../model/spec/health.js'
 import { replicasMax } from '../../../../model/spec/mode.js'
 import { canAdvance, isTerminal, type Task, taskStateRank, taskStates } from '../../../../model/tasks/task.js'
-import { reasonLevel, type TaskStatus, withStatus } from '../../../../model/tasks/task-status.js'
+import { type TaskStatus, withStatus } from '../../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -181,7 +181,7 @@ export const taskOps = {
  * message.
  */
 function forFeatureLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
-  return levelOf(tables.cluster) >= reasonLevel ? update : withStatus(update, { message: update.message })
+  return supports(tables.cluster, 'reasonCodes') ? update : withStatus(update, { message: update.message })
 }
 
 /**
@@ -189,7 +189,7 @@ function forFeatureLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T
  * other's creation.
  */
 function isBeingReplaced({ tables }: StoreDraft, task: Task): boolean {
-  if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
+  if (!supports(tables.cluster, 'rollouts') || isTerminal(task.observed)) return false
   return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
 }
 

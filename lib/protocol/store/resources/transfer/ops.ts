@@ -9,10 +9,10 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { isBackupCopy } from '../../../../model/data/copy-volume.js'
 import { isLost } from '../../../../model/data/rebuild.js'
-import { firstLegOf, safeguardsLevel } from '../../../../model/data/restore.js'
-import { slotVolumesLevel } from '../../../../model/data/slot-volume.js'
+import { firstLegOf } from '../../../../model/data/restore.js'
 import {
   type DataCopy,
   isActive,
@@ -22,8 +22,6 @@ import {
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
 import { dataDisplayName, describeData, isPath, sourceOf } from '../../../../model/data/volume.js'
-import { pinsLevel } from '../../../../model/data/volume-backup.js'
-import { stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
 import type { StoreView } from '../../view.js'
@@ -46,7 +44,7 @@ export const transferOps = {
   /** With `failure`, records a scheduled snapshot that cannot begin. */
   'transfer.begin': operation(
     {
-      level: 5,
+      level: levelFor('volumeTransfers'),
       fields: {
         id: string,
         kind: transferKind,
@@ -109,16 +107,16 @@ export const transferOps = {
       })
     },
     ({ safeguards, warnings, parts, stack }) => {
-      if (stack !== undefined) return { what: 'the move of a stack', level: stackNodesLevel }
+      if (stack !== undefined) return { what: 'the move of a stack', level: levelFor('stackNodes') }
       if (parts.some(({ origin }) => origin !== undefined))
-        return { what: 'a restore of a retired volume', level: slotVolumesLevel }
+        return { what: 'a restore of a retired volume', level: levelFor('slotVolumes') }
       const hasSafeguards = safeguards || warnings || parts.some(({ index }) => index !== undefined)
-      return hasSafeguards ? { what: 'a restore with safeguards', level: safeguardsLevel } : undefined
+      return hasSafeguards ? { what: 'a restore with safeguards', level: levelFor('restoreSafeguards') } : undefined
     },
   ),
   /** Going back to `copying` lets the tasks start again where they were. */
   'transfer.step': operation(
-    { level: 5, fields: { id: string, from: transferPhase, to: transferPhase } },
+    { level: levelFor('volumeTransfers'), fields: { id: string, from: transferPhase, to: transferPhase } },
     (draft, { id, from, to }) => {
       const was = draft.tables.transfer(id)
       if (was?.phase !== from) return
@@ -129,12 +127,15 @@ export const transferOps = {
     },
   ),
   /** Claims the next pass number. If an old and a new leader both try, only one succeeds. */
-  'transfer.pass': operation({ level: 5, fields: { id: string, pass: natural } }, (draft, { id, pass }) => {
-    writeTransfer(draft, { ...requireAtPass(draft.tables, id, pass), pass: pass + 1 })
-  }),
+  'transfer.pass': operation(
+    { level: levelFor('volumeTransfers'), fields: { id: string, pass: natural } },
+    (draft, { id, pass }) => {
+      writeTransfer(draft, { ...requireAtPass(draft.tables, id, pass), pass: pass + 1 })
+    },
+  ),
   'transfer.report': operation(
     {
-      level: 5,
+      level: levelFor('volumeTransfers'),
       fields: {
         id: string,
         pass: natural,
@@ -180,15 +181,18 @@ export const transferOps = {
     skipUndoCopy(draft, requireAtPass(draft.tables, op.id, op.pass), op.warning)
   }),
   /** The last pass is on the target's disk. */
-  'transfer.finish': operation({ level: 5, fields: { id: string, pass: natural, marks: record(string) } }, (draft, op) => {
-    const transfer = requireAtPass(draft.tables, op.id, op.pass)
-    if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw staleTransferError(op.id)
-    if (transfer.kind === 'copy') recordFinishedSnapshot(draft, transfer)
-    else switchBindings(draft, transfer, op.marks)
-  }),
+  'transfer.finish': operation(
+    { level: levelFor('volumeTransfers'), fields: { id: string, pass: natural, marks: record(string) } },
+    (draft, op) => {
+      const transfer = requireAtPass(draft.tables, op.id, op.pass)
+      if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw staleTransferError(op.id)
+      if (transfer.kind === 'copy') recordFinishedSnapshot(draft, transfer)
+      else switchBindings(draft, transfer, op.marks)
+    },
+  ),
   /** Fails or cancels the transfer. Skipped once the bindings have switched. */
   'transfer.abandon': operation(
-    { level: 5, fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } },
+    { level: levelFor('volumeTransfers'), fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } },
     (draft, op) => {
       const was = draft.tables.transfer(op.id)
       if (was === undefined || !isActive(was)) return
@@ -196,12 +200,15 @@ export const transferOps = {
       else abandonRestore(draft, was, op.as, op.reason)
     },
   ),
-  'transfer.forget': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+  'transfer.forget': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
     draft.write({ kind: 'transfer', key: id, record: undefined })
   }),
   /** Opens an upload, or with `sizeBytes` completes it. */
   'spare.upload': operation(
-    { level: 5, fields: { id: string, name: string, to: nodeRef, namespace: optional(string), sizeBytes: optional(natural) } },
+    {
+      level: levelFor('volumeTransfers'),
+      fields: { id: string, name: string, to: nodeRef, namespace: optional(string), sizeBytes: optional(natural) },
+    },
     (draft, { id, name, to, namespace, sizeBytes }) => {
       const { tables, atMs } = draft
       const was = tables.dataCopy(id)
@@ -226,17 +233,17 @@ export const transferOps = {
   ),
   /** Pins or unpins a snapshot, also one that is still being taken. */
   'spare.pin': operation(
-    { level: pinsLevel, fields: { id: string, isPinned: boolean } },
+    { level: levelFor('pins'), fields: { id: string, isPinned: boolean } },
     (draft, { id, isPinned }) => pinCopy(draft, id, isPinned),
-    () => ({ what: 'a pinned snapshot', level: pinsLevel }),
+    () => ({ what: 'a pinned snapshot', level: levelFor('pins') }),
   ),
   /** Marks a move's source once a task has been given the data on the target. */
-  'spare.tried': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+  'spare.tried': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.dataCopy(id)
     if (was !== undefined) writeDataCopy(draft, { ...was, isTried: true })
   }),
   /** Drops the volumes of a move's source. Its directories wait for an operator, because the host's programs may use them too. */
-  'spare.release': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+  'spare.release': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.dataCopy(id)
     if (was?.kind !== 'source' || was.isDropped || isInUse(draft.tables, was)) return
     const [paths, volumes] = [was.sources.filter(isPath), was.sources.filter((source) => !isPath(source))]
@@ -249,7 +256,7 @@ export const transferOps = {
    * Marks a data copy for deletion, unless its kind has changed or a transfer needs it. If its data has been bound again since,
    * only the record is deleted.
    */
-  'spare.drop': operation({ level: 5, fields: { id: string, kind: string } }, (draft, { id, kind }) => {
+  'spare.drop': operation({ level: levelFor('volumeTransfers'), fields: { id: string, kind: string } }, (draft, { id, kind }) => {
     const { tables } = draft
     const was = tables.dataCopy(id)
     if (was?.kind !== kind || isInUse(tables, was)) return
@@ -258,7 +265,7 @@ export const transferOps = {
       draft.write({ kind: 'spare', key: id, record: undefined })
     else writeDataCopy(draft, { ...was, node: node ?? was.node, isDropped: true })
   }),
-  'spare.forget': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+  'spare.forget': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
     draft.write({ kind: 'spare', key: id, record: undefined })
   }),
 }

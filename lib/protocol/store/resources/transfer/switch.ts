@@ -7,10 +7,9 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
+import { supports } from '../../../../model/capabilities.js'
 import { type DataCopy, isWithin, outermostOf, type Transfer } from '../../../../model/data/transfer.js'
 import { describeData, sourceOf } from '../../../../model/data/volume.js'
-import { pinsLevel } from '../../../../model/data/volume-backup.js'
-import { levelOf } from '../../../../model/level.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { recordsRestorePoints } from '../backup/restore-points.js'
@@ -43,7 +42,7 @@ export function recordFinishedSnapshot(draft: StoreDraft, transfer: Transfer): v
     ...inNamespace(namespace),
   }
   writeDataCopy(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
-  const shouldReport = displaced.length > 0 && transfer.scheduledAtMs === undefined && levelOf(draft.tables.cluster) >= pinsLevel
+  const shouldReport = displaced.length > 0 && transfer.scheduledAtMs === undefined && supports(draft.tables.cluster, 'pins')
   enterPhase(draft, shouldReport ? { ...transfer, displaced: displaced.map((old) => old.id) } : transfer, 'done')
 }
 

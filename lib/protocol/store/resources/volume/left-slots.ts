@@ -4,8 +4,8 @@
  * new service fills those slots first. Every manager applies this. Pure.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import { dataOf, type VolumeBinding } from '../../../../model/data/volume.js'
-import { levelOf } from '../../../../model/level.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import type { StoreDraft } from '../../draft.js'
 import type { StoreView } from '../../view.js'
@@ -37,7 +37,7 @@ export function leftSlots(view: StoreView, spec: ResolvedServiceSpec, id: string
 }
 
 function hasOwnData(view: StoreView, spec: ResolvedServiceSpec, id: string): boolean {
-  return levelOf(view.cluster) >= 6 && spec.mode.job === undefined && ownData(spec, id, 1).length > 0
+  return supports(view.cluster, 'slotsWithData') && spec.mode.job === undefined && ownData(spec, id, 1).length > 0
 }
 
 function leftFor(view: StoreView, spec: ResolvedServiceSpec, id: string): readonly VolumeBinding[] {

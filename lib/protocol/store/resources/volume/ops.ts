@@ -8,7 +8,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { acceptedWritersLevel, isPath, type VolumeBinding } from '../../../../model/data/volume.js'
+import { levelFor } from '../../../../model/capabilities.js'
+import { isPath, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { isTerminal, type Task, wasDisplaced } from '../../../../model/tasks/task.js'
@@ -58,7 +59,7 @@ export const volumeOps = {
       beforeRebinding(draft, op.name, op.node)
       writeBinding(draft, { ...op, nodeName, automatic: undefined, acceptsWriters: op.acceptsWriters || undefined })
     },
-    ({ acceptsWriters }) => (acceptsWriters ? { what: 'accepted writers', level: acceptedWritersLevel } : undefined),
+    ({ acceptsWriters }) => (acceptsWriters ? { what: 'accepted writers', level: levelFor('acceptedWriters') } : undefined),
   ),
   /** Records whether tasks have modified a node's copy of uploaded files. Skipped unless the name is bound to this node. */
   'volume.checked': operation({ level: 5, fields: { name: string, node: string, isUnchanged: boolean } }, (draft, op) => {

@@ -4,8 +4,8 @@
  * replica's image VOLUMEs and anonymous volumes. Pure.
  */
 
-import { dataOf, isPath, marksLevel, ownerOfData, type SlotData, sourceOf } from '../../../../model/data/volume.js'
-import { levelOf } from '../../../../model/level.js'
+import { supports } from '../../../../model/capabilities.js'
+import { dataOf, isPath, ownerOfData, type SlotData, sourceOf } from '../../../../model/data/volume.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../model/tasks/task.js'
@@ -38,7 +38,7 @@ export type { SlotRef }
 
 /** True from the feature level at which host paths are bound too, and bindings have a `mark` that identifies their data. */
 export function hasMarks(view: StoreView): boolean {
-  return levelOf(view.cluster) >= marksLevel
+  return supports(view.cluster, 'volumeMarks')
 }
 
 /** The data that the task's spec names, and then the slot's own volumes. Entries with `binds` tie the task to the data's node. */
