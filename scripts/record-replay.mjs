@@ -12,6 +12,7 @@ const scopes = {
   '0.6.0': { levels: [1, 2, 3, 4, 5, 6], taskLevels: [4, 6], writers: ['0.4.0', '0.5.0', '0.6.0'] },
   '0.7.0': { levels: [7], taskLevels: [7], writers: ['0.7.0'] },
   '0.8.0': { levels: [8], taskLevels: [8], writers: ['0.8.0'] },
+  '0.9.0': { levels: [9], taskLevels: [9], writers: ['0.9.0'] },
 }
 
 const root = join(import.meta.dirname, '..')
@@ -88,6 +89,7 @@ await record(
 await record(releaseLevel, 'every operation in reverse order', operations.toReversed())
 if (releaseLevel >= 7) await recordAdditionsOfLevel7(releaseLevel)
 if (releaseLevel >= 8) await recordAdditionsOfLevel8(releaseLevel)
+if (releaseLevel >= 9) await recordAdditionsOfLevel9(releaseLevel)
 
 const directories = {}
 for (const name of [...scope.levels.map((n) => `format-${n}`), ...scope.writers.map((each) => `written-by-${each}.tgz`)]) {
@@ -215,6 +217,65 @@ async function recordAdditionsOfLevel8(level) {
     { op: 'node.remove', id: a },
     { op: 'service.remove', id },
     { op: 'network.remove', id: network },
+  ])
+}
+
+async function recordAdditionsOfLevel9(level) {
+  const stalled = (isStalled) => ({ op: 'node.stalled', id: a, isStalled })
+  await record(level, 'a disk hangs and recovers', [...placed, stalled(true), stalled(false)])
+  const rotated = (role) => ({ op: 'cluster.tokenRotated', role, wallMs: 5 })
+  await record(level, 'the join tokens are rotated', ['manager', 'worker'].map(rotated))
+  const trial = (specVersion) => ({ op: 'rollout.trial', id, specVersion, slots: [1] })
+  await record(level, 'a version is tried in one slot', [...placed, observe('running', ''), update, trial(1), trial(2)])
+
+  const { modeLabels } = await load('lib/model/stacks/stack-mode.js')
+  await record(level, 'containers are discarded in Compose mode', [
+    { ...placed[0], spec: { ...spec(1), labels: { [modeLabels.mode]: 'compose' } } },
+    ...placed.slice(1),
+    { op: 'service.discardContainers', id },
+  ])
+
+  const migration = { ...placed[0], spec: { ...spec(1), restart: { when: 'none' } } }
+  const dependsOn = [{ service: 'web', condition: 'service_completed_successfully' }]
+  const dependent = { op: 'service.create', id: 'service00002', spec: { name: 'app', task: { image: 'app:1' }, dependsOn } }
+  const start = { op: 'service.start', id, isChanged: false }
+  const stop = [...placed.slice(1), observe('running', ''), { op: 'service.stop', id, by: 'admin' }, start]
+  await record(level, 'a migration is stopped', [migration, dependent, ...stop])
+  const cancel = { op: 'migration.cancel', id, specVersion: 1 }
+  await record(level, 'a migration is cancelled before it begins', [migration, dependent, placed[1], cancel])
+  await record(level, 'a migration that has begun is not cancelled', [migration, dependent, ...placed.slice(1), cancel])
+
+  const { checksumOf } = await load('lib/model/data/known-backups.js')
+  const remember = (atMs, saved = []) => ({ op: 'backups.remember', backup: { run: `run${atMs}`, target: 't', atMs, saved } })
+  await record(level, "a volume's last backup outlives later ones", [
+    { op: 'volume.bind', name: 'data', node: a, hasData: true },
+    remember(1, [checksumOf({ binding: 'data' })]),
+    ...Array.from({ length: 31 }, (_, at) => remember(at + 2)),
+  ])
+
+  const network = 'network00001'
+  const healthy = { port: 7471, obstacle: '', clashes: [], unreachable: [] }
+  const report = (node, more) => ({
+    op: 'routed.report',
+    node,
+    report: { ...healthy, publicKey: `key of ${node}`, confirmed: 1_000, ...more },
+  })
+  await record(level, 'a task on a routed network', [
+    { op: 'routed.pool', routedPool: '10.64.0.0/12' },
+    { op: 'network.create', id: network, name: 'back', labels: {}, routedSubnet: '10.64.0.0/20' },
+    report(a),
+    report(b),
+    { ...report(b, { publicKey: `key of ${a}` }), mayFail: true },
+    { ...placed[0], spec: { name: 'web', task: { image: 'web:1', networks: ['back'] } } },
+    ...placed.slice(1),
+    observe('running', ''),
+    report(b, { unreachable: [a] }),
+    report(b),
+    observe('failed', 'exited with 1'),
+    { op: 'node.remove', id: a },
+    { op: 'service.remove', id },
+    { op: 'network.remove', id: network },
+    report(b),
   ])
 }
 

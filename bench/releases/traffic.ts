@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { Agent } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { lastRelease } from '../../test/support/earlier-releases.js'
 import { putsPerSecond } from '../apps/loads.js'
 import { firstResponse, webTask } from '../reach/cluster.js'
 import { median, type Row, timesRival } from '../report.js'
@@ -16,8 +15,6 @@ const task = { command: [process.execPath, hopsProgram, 'task'] }
 /** A transfer runs this long before it is measured, so that its window has grown. */
 const rampMs = 400
 const sampleMs = 700
-/** Only 0.8.0 has a fixed window. Against later releases, the usual bar applies. */
-const distantBar = (lastRelease as string) === '0.8.0' ? 8 : 0.85
 
 export async function tunnelRows(builds: Pair<string>, runs: number): Promise<Row[]> {
   const rounds = 2 * runs + 1
@@ -31,7 +28,7 @@ export async function tunnelRows(builds: Pair<string>, runs: number): Promise<Ro
   const narrow = await over({ roundTripMs: 20, megabits: 100 }, pingDuringTransferMs)
   return [
     timesRival('one stream, Mbit/s (rival: a bare TLS relay)', ...near, 0.75, 'more'),
-    timesRival('one stream at 20 ms, Mbit/s', ...far, distantBar, 'more'),
+    timesRival('one stream at 20 ms, Mbit/s', ...far, 0.85, 'more'),
     timesRival('ping-pong during a transfer at 20 ms and 100 Mbit/s, ms', ...narrow, 1.5, 'less'),
   ]
 }

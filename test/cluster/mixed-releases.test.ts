@@ -11,4 +11,4 @@
 import { lastRelease } from '../support/earlier-releases.js'
 import { testMixedCluster } from './mixed-cluster.js'
 
-testMixedCluster(lastRelease, 8)
+testMixedCluster(lastRelease, 9)

@@ -25,7 +25,7 @@ t.test(`the directory of ${lastRelease} opens whole, and that release refuses it
   t.equal(keys, 3_304)
   t.same(
     (await all.services.list()).items.map(({ name }) => name),
-    ['agent', 'five_web', 'r_web', 'report', 'six_web', 'web', 'z_site'],
+    ['agent', 'five_web', 'r_web', 'report', 'seven_migrate', 'seven_web', 'six_web', 'web', 'z_site'],
   )
   await peer.stop()
 

@@ -11,12 +11,13 @@ const commits = {
   '0.6.0': 'a19f2d0448ebc3b5db98cf841c1bcf155e2994dd',
   '0.7.0': '6ecc66ce5740436c26f7615024efed00fa3680cf',
   '0.8.0': '1110cd68bc9f714e3458e6c627c12583ca8b7e9b',
+  '0.9.0': '02309fe9355c8eacc5a136ac99f9c9ab05f43ce1',
 }
 
 export type EarlierRelease = keyof typeof commits
 
 /** CI runs this release in one cluster with the current build, and `bench:releases` compares the two. */
-export const lastRelease = '0.8.0' satisfies EarlierRelease
+export const lastRelease = '0.9.0' satisfies EarlierRelease
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const cache = join(root, '.releases')
