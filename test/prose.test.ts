@@ -6,6 +6,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import t from 'tap'
+import { releaseVersion } from '../lib/base/version.js'
 import { sessionlessMs } from '../lib/control/dispatcher/node-liveness.js'
 import { exitCodes } from '../lib/frontends/cli/index.js'
 import { buildProgram } from '../lib/frontends/cli/program.js'
@@ -92,12 +93,29 @@ t.test('the README and ARCHITECTURE.md stay within their word limits', async (t)
   }
 })
 
-/** The releases and numbered feature levels that a page names, outside `@since` and sections about stored formats. */
+const tarball = `skein-${releaseVersion}.tgz`
+
+t.test("install commands name this release's tarball, because a wildcard can match an older one", async (t) => {
+  const examples = readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => /(README\.md|Dockerfile)$/.test(path) && !path.includes('node_modules'))
+    .map((path) => `examples/${path}`)
+  const named = [...documents, ...examples].flatMap((path) =>
+    (read(path).match(/\bskein-(?!VERSION)\S*?\.tgz/g) ?? []).map((name) => ({ path, name })),
+  )
+  t.ok(named.some(({ path }) => path === 'README.md'))
+  t.strictSame(
+    named.filter(({ name }) => name !== tarball),
+    [],
+  )
+})
+
+/** The releases and numbered feature levels that a page names, outside `@since`, the tarball and sections about stored formats. */
 function releasesIn(text: string): string[] {
   const prose = text
     .replace(/^#+ The format of .*\n(?:(?!#).*\n)*/gm, '')
     .replace(/(?:Since|@since) \d+\.\d+\.\d+(?=\.?(?: \||$))/gm, '')
     .replace(/\]\([^)]*\)/g, '')
+    .replaceAll(tarball, '')
   return prose.match(/(?<![\d.])0\.\d+\.\d+(?!\.?\d)|\b(?:skein|release) \d+\.\d+|\blevels?\s+\d+/gi) ?? []
 }
 

@@ -5,6 +5,7 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
+import { releaseVersion } from '../../lib/base/version.js'
 import { freshDir } from '../cluster/support.js'
 import { blocks, documents, page, read, root } from '../documents.js'
 import { run, runDocCommands, slow } from './support.js'
@@ -40,7 +41,7 @@ async function install(t: Test, file: string, scaffold = ''): Promise<string> {
   )
   writeFileSync(join(dir, file), code)
   writeFileSync(join(dir, 'package.json'), '{ "private": true, "type": "module" }')
-  await runDocCommands(dir, `npm install ./skein-*.tgz ${scaffold}\n${command}`)
+  await runDocCommands(dir, `npm install ./skein-${releaseVersion}.tgz ${scaffold}\n${command}`)
   return dir
 }
 

@@ -1,4 +1,4 @@
 # Put the file that `npm pack` makes of skein beside this one.
 FROM node:24-alpine
-COPY skein-*.tgz /tmp/
-RUN npm install --global /tmp/skein-*.tgz
+COPY skein-0.10.0.tgz /tmp/
+RUN npm install --global /tmp/skein-0.10.0.tgz
