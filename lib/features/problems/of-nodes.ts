@@ -8,6 +8,7 @@
  * ephemeral.
  */
 
+import { compareVersions } from '../../base/version.js'
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
   closedBecause,
@@ -299,7 +300,8 @@ export function findReleases({ view }: ProblemContext): readonly FoundProblem[] 
   }
   const common = { id: 'releases', kind: 'releases', severity: 'warning' } as const
   if (byVersion.size > 1) {
-    const detail = joinNonEmpty(...[...byVersion].map(([version, names]) => `${version} on ${listOf(names.sort())}`).sort())
+    const oldestFirst = [...byVersion].sort(([a], [b]) => compareVersions(a, b))
+    const detail = joinNonEmpty(...oldestFirst.map(([version, names]) => `${version} on ${listOf(names.sort())}`))
     return [
       { ...common, title: 'The nodes run different releases', detail, remedy: 'upgrade the older ones too, managers first' },
     ]

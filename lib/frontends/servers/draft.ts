@@ -6,11 +6,12 @@
  * its systemd unit: `isOwn` if skein wrote it, and with `manual` if it runs a skein that npm installed.
  */
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
+import { compareVersions } from '../../base/version.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerInfo } from './inspect.js'
 import { setupOf } from './install.js'
-import { compareVersions, folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
+import { folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
 import { changeFlags, checkFlags, flagValue, inheritedSettings, type ServerSettings, usesAcme, webPorts } from './settings.js'
 import { changeEnv, expandUnitArgs, readEnv, serverPaths, systemdLiteral, unitFiles } from './unit.js'
 

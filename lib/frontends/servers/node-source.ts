@@ -2,6 +2,8 @@
  * Chooses where a server gets the private Node.js that is installed with each version of skein: a file from the user, a copy of
  * one on the server, or a download. Pure.
  */
+
+import { compareVersions } from '../../base/version.js'
 import { passedEndOfLife } from '../../model/nodes/node-releases.js'
 import type { ServerInfo } from './inspect.js'
 import { serverPaths } from './unit.js'
@@ -41,10 +43,6 @@ export const oldestNode = '20.19.0'
 
 export function archOf({ platform }: Pick<ServerInfo, 'platform'>): 'x64' | 'arm64' | undefined {
   return ({ 'Linux x86_64': 'x64', 'Linux aarch64': 'arm64' } as const)[platform]
-}
-
-export function compareVersions(a: string, b: string): number {
-  return a.localeCompare(b, 'en', { numeric: true })
 }
 
 /** If `node` is set, the options must include its checksum, as `prepareInstall` returns them. */

@@ -1,6 +1,7 @@
 import { TLSSocket } from 'node:tls'
 import { SkeinError } from '../../base/errors.js'
 import { runtimeName } from '../../base/runtime-name.js'
+import { compareVersions } from '../../base/version.js'
 
 /**
  * Refuses a JavaScript runtime without TLS channel binding (RFC 9266), which ties a peer's authentication proofs to its
@@ -15,6 +16,6 @@ export function checkRuntime(socket: object = TLSSocket.prototype, versions: Nod
 
 /** Why this runtime cannot dial, or undefined. An older Bun replaces `ws` with a module that ignores the socket it is given. */
 export function cannotDial({ bun }: NodeJS.Dict<string> = process.versions): string | undefined {
-  if (bun === undefined || bun.localeCompare('1.4.4', 'en', { numeric: true }) >= 0) return undefined
+  if (bun === undefined || compareVersions(bun, '1.4.4') >= 0) return undefined
   return `Bun ${bun} cannot open a connection to another peer; use Bun 1.4.5 or later, or Node.js`
 }

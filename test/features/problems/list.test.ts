@@ -120,6 +120,14 @@ t.test('a drained worker may be down', async (t) => {
   t.same(titlesOf(sim), [])
 })
 
+t.test('mixed releases are listed in order of their numbers', async (t) => {
+  const sim = new RolloutSimulation({ replicas: 1 }, { level: 8, nodes: 1 })
+  sim.node('newest', { supports: 10 })
+  sim.node('last', { supports: 9 })
+  const detail = listOf(sim).find(({ kind }) => kind === 'releases')?.detail
+  t.equal(detail, '0.8.0 on n1; 0.9.0 on last; 0.10.0 on newest')
+})
+
 t.test('a lost quorum comes first, names the unresponsive managers, and marks other entries as stale', async (t) => {
   const sim = web(1, 'missing')
   for (const name of ['m1', 'm2', 'm3']) sim.node(name, { role: 'manager' })

@@ -7,6 +7,7 @@
  */
 
 import { formatMemory } from '../../../base/text/size-text.js'
+import { compareVersions } from '../../../base/version.js'
 import { findLevel, nodeLacks, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
 import { formatRoundedDuration, type HostMeasure, hostMeasures, reachesThreshold } from '../../../model/nodes/host-measures.js'
@@ -135,7 +136,7 @@ function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding 
     const version = softwareOf(node)?.version
     if (version !== undefined) byVersion.set(version, [...(byVersion.get(version) ?? []), node])
   }
-  const versions = [...byVersion].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
+  const versions = [...byVersion].sort(([a], [b]) => compareVersions(a, b))
   const levelCheck = findLevel({ level }, nodes)
   // An operator may hold the feature level (the set of features in use), so that a downgrade stays possible.
   const holders = levelCheck.type === 'stay' ? levelCheck.because.filter(({ why }) => why === 'held') : []

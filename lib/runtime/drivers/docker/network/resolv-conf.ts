@@ -4,6 +4,7 @@
  * forwards again (moby#47822). Distributions have added the fix to older versions, whose numbers do not show it.
  */
 import { existsSync } from 'node:fs'
+import { compareVersions } from '../../../../base/version.js'
 import type { Assigned } from '../../driver.js'
 import type { NetworkUser } from '../create-body.js'
 import type { EngineInfo } from '../engine-watch.js'
@@ -41,7 +42,7 @@ export function planResolvConf(spec: Assigned['spec'], nodeServer: string | unde
 }
 
 function mayDropQueries({ ServerVersion }: EngineInfo): boolean {
-  return ServerVersion.localeCompare(forwardsFrom, 'en', { numeric: true }) < 0
+  return compareVersions(ServerVersion, forwardsFrom) < 0
 }
 
 /** A peer in a container shares no files with the engine, and SELinux would keep the container from reading them. */
