@@ -49,6 +49,7 @@ t.test('in the real declarations, the check finds each break and allows each add
     'Progress.desired: is now optional',
     'RuntimeDriver.added: is now required',
     'Services.scale(ref): no longer accepts string',
+    'Services.scale(ref): no longer accepts { readonly id: string; readonly name: string; }',
     'WatchOptions.since: was removed',
     'skein: no longer exports Retention',
     'skein: no longer exports writeBackup',
