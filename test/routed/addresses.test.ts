@@ -7,6 +7,7 @@
  * default confirms that it has applied its latest routing plan.
  */
 import t from 'tap'
+import { releaseLevel } from '../../lib/base/version.js'
 import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import { chooseSubnets } from '../../lib/control/manager/api/routed-networks.js'
 import { type AddressLease, allocateAddress } from '../../lib/model/routed/allocate.js'
@@ -19,7 +20,7 @@ import { createRouted, engineNode, onNetwork, report } from './support.js'
 
 /** A cluster of `count` nodes with the routed network `net`, whose subnet has three blocks of eight addresses. */
 function clusterWithSmallSubnet(count: number) {
-  const cluster = new BenchCluster({ level: 9 })
+  const cluster = new BenchCluster({ level: releaseLevel })
   const nodes = cluster.nodes(count, engineNode)
   createRouted(cluster, 'net', '10.1.0.0/26')
   for (const node of nodes) report(cluster, node)

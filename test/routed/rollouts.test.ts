@@ -7,6 +7,7 @@
  * default.
  */
 import t from 'tap'
+import { releaseLevel } from '../../lib/base/version.js'
 import { presentService } from '../../lib/control/manager/api/present/present.js'
 import { isProven } from '../../lib/model/tasks/rollout.js'
 import { routedMetrics } from '../../lib/peer/status/cluster-metrics.js'
@@ -17,7 +18,7 @@ import { createRouted, engineNode, onNetwork, report } from './support.js'
 function partitionedCluster(order: 'stop-first' | 'start-first') {
   const sim = new RolloutSimulation(
     { replicas: 4, task: { image: 'app' }, update: { order } },
-    { ...engineNode, nodes: 2, level: 9 },
+    { ...engineNode, nodes: 2, level: releaseLevel },
   )
   const [one, other] = sim.nodeIds as [string, string]
   createRouted(sim, 'net', '10.1.0.0/20')
@@ -98,7 +99,7 @@ for (const [restart, phase] of [
 t.test('a service on other nodes is rolled back as usual', async (t) => {
   const sim = new RolloutSimulation(
     { task: { image: 'app' }, placement: { constraints: ['node.name == n3'] } },
-    { ...engineNode, level: 9 },
+    { ...engineNode, level: releaseLevel },
   )
   createRouted(sim, 'net', '10.1.0.0/20')
   for (const node of sim.nodeIds) report(sim, node)

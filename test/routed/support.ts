@@ -2,12 +2,14 @@
  * Helpers for tests of routed networks, where each task has its own IP address and nodes are connected by WireGuard. They act on
  * a `BenchCluster`, which has real tables and planners, but whose nodes the test simulates.
  */
+
+import { releaseLevel } from '../../lib/base/version.js'
 import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import type { RoutedReport } from '../../lib/model/routed/plan.js'
 import type { BenchCluster, ServiceShape } from '../control/orchestrator/bench-cluster.js'
 
-/** A node with Docker whose release supports feature level 9, the protocol version that routed networks need. */
-export const engineNode = { drivers: ['docker'], supports: 9 }
+/** A node with Docker that runs this release. */
+export const engineNode = { drivers: ['docker'], supports: releaseLevel }
 
 /** The settings of a container service that is attached to these networks. */
 export function onNetwork(...networks: string[]): ServiceShape {

@@ -6,6 +6,7 @@
  * knows of the nodes' reports.
  */
 import t from 'tap'
+import { releaseLevel } from '../../../lib/base/version.js'
 import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
 import { TaskRanking } from '../../../lib/control/orchestrator/stops/task-ranking.js'
 import { stopBlockerOf } from '../../../lib/control/orchestrator/volumes/targets.js'
@@ -102,7 +103,7 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
 })
 
 t.test('a scale-down names the task whose report it awaits, and then keeps the task that is seen', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 2, update }, { level: 9 })
+  const sim = new RolloutSimulation({ replicas: 2, update }, { level: releaseLevel })
   const [silent, lostAtMs] = [taskIn(sim, 1), sim.nowMs]
   const reportedUntilMs = (node: string): number => (node === silent.node ? lostAtMs : sim.nowMs)
   sim.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
@@ -118,7 +119,7 @@ t.test('a scale-down names the task whose report it awaits, and then keeps the t
 })
 
 t.test('a new leader trusts a task after two heartbeats from a worker that sends no observations', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 1 }, { level: 9 })
+  const sim = new RolloutSimulation({ replicas: 1 }, { level: releaseLevel })
   // `ReportWatermarks` tracks the time up to which each node has reported on its tasks. Each heartbeat confirms the time of the
   // one before it, so two are needed.
   const [task, marks] = [taskIn(sim, 1), new ReportWatermarks(sim.nowMs, () => {})]
@@ -136,7 +137,7 @@ t.test('a new leader trusts a task after two heartbeats from a worker that sends
 for (const doubt of ['late', 'unobserved'])
   t.test(`a scale-down keeps an unready task that is ${doubt}, rather than a slot without a node`, async (t) => {
     const shape = { replicas: 2, update, placement: { maxPerNode: 1 } }
-    const sim = new RolloutSimulation(shape, { level: 9, nodes: 1, first: 'wavers' })
+    const sim = new RolloutSimulation(shape, { level: releaseLevel, nodes: 1, first: 'wavers' })
     const [{ handle }, reportedAtMs] = [taskIn(sim, 1), sim.nowMs]
     t.equal(sim.running(sim.id).length, 1)
     if (doubt === 'unobserved') loseSightOf(sim, 1)
@@ -146,7 +147,7 @@ for (const doubt of ['late', 'unobserved'])
   })
 
 t.test('of two unready tasks, a scale-down keeps the one that is observed', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 2, update }, { level: 9, first: 'wavers' })
+  const sim = new RolloutSimulation({ replicas: 2, update }, { level: releaseLevel, first: 'wavers' })
   loseSightOf(sim, 1)
   t.match(sim.deploy('wavers', { replicas: 1 }).run(10_000).running(sim.id), [{ slot: 2 }])
 })

@@ -3,6 +3,7 @@
  * connect to those addresses, and whether the tasks listen.
  */
 import t from 'tap'
+import { releaseLevel } from '../../../lib/base/version.js'
 import { evaluateName, isAt } from '../../../lib/features/routes/name-step.js'
 import { type WalkDeps, walkUrl } from '../../../lib/features/routes/walk-url.js'
 import { type ConnectAttempt, withConnection } from '../../../lib/features/routes/why.js'
@@ -58,7 +59,7 @@ t.test('every address of a name must lead to a node, perhaps through NAT', async
 
 t.test('tasks beyond the limit on probes do not count as listening, so no tunnel is blamed', async (t) => {
   const deps = {
-    view: new RolloutSimulation({ replicas: 40 }, { level: 9 }).tables,
+    view: new RolloutSimulation({ replicas: 40 }, { level: releaseLevel }).tables,
     visibility: { namespace: 'default' },
     proxies: { call: async (node: unknown) => ({ node, problem: 'nobody listens' }) },
     isUndiallable: () => false,

@@ -11,6 +11,7 @@
  * some slots or nodes.
  */
 import t from 'tap'
+import { releaseLevel } from '../../../../lib/base/version.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { RolloutSimulation, running, served, stopOps } from './simulation.js'
 
@@ -402,7 +403,7 @@ t.test('a version that kills the engine during every preparation fails', async (
 
 t.test('an exit with 0 before a long restart delay does not replace a health check', async (t) => {
   const shape = { replicas: 1, restart: { delayMs: 60_000 }, task: { command: ['exits'], health: { command: ['true'] } } }
-  const sim = new RolloutSimulation(shape, { level: 9, first: 'exits' })
+  const sim = new RolloutSimulation(shape, { level: releaseLevel, first: 'exits' })
   const dependents = (['service_started', 'service_healthy'] as const).map((condition, at) =>
     sim.service(`app${at}`, { replicas: 1, dependsOn: [{ service: 'web', condition }] }),
   )

@@ -7,6 +7,7 @@
  * fails after 3 s.
  */
 import t from 'tap'
+import { releaseLevel } from '../../../../lib/base/version.js'
 import { runsGoodProgram } from '../../../../lib/control/orchestrator/program.js'
 import { RolloutSimulation } from './simulation.js'
 
@@ -22,14 +23,14 @@ t.test('the slots of a trial are stored from level 9, also for a rollout that be
 
 t.test('a scale-down to one replica keeps a good task until the new version has passed', async (t) => {
   for (const command of ['hangs', 'crashes', 'v2']) {
-    const sim = new RolloutSimulation({ ...shape, replicas: 3 }, { level: 9 }).deploy(command).run(600)
+    const sim = new RolloutSimulation({ ...shape, replicas: 3 }, { level: releaseLevel }).deploy(command).run(600)
     sim.deploy(command, { replicas: 1 }).run()
     t.strictSame([sim.serving, sim.leastServing], [[command === 'v2' ? 'v2' : 'v1'], 1], command)
   }
 })
 
 t.test('a version runs a good program if its command and environment match those of a good version', async (t) => {
-  const sim = new RolloutSimulation(shape, { level: 9 })
+  const sim = new RolloutSimulation(shape, { level: releaseLevel })
   sim
     .deploy('v1', { task: { env: { A: '1' } } })
     .deploy('v1')
@@ -44,7 +45,7 @@ t.test('a version runs a good program if its command and environment match those
 for (const order of ['stop-first', 'start-first'] as const)
   t.test(`replicas that are added during a ${order} trial start on the good version`, async (t) => {
     for (const command of ['hangs', 'v2']) {
-      const sim = new RolloutSimulation({ replicas: 2, update: { order } }, { level: 9 }).deploy(command).run(600)
+      const sim = new RolloutSimulation({ replicas: 2, update: { order } }, { level: releaseLevel }).deploy(command).run(600)
       sim.deploy(command, { replicas: 4 }).run(1_000)
       t.strictSame(sim.serving.slice(-3), ['v1', 'v1', 'v1'], command)
       t.strictSame(sim.run().serving, new Array(4).fill(command === 'v2' ? 'v2' : 'v1'), command)
@@ -52,6 +53,6 @@ for (const order of ['stop-first', 'start-first'] as const)
   })
 
 t.test('replicas that an update itself adds start on its version', async (t) => {
-  const sim = new RolloutSimulation(shape, { level: 9 }).deploy('v2', { replicas: 4 }).run(1_000)
+  const sim = new RolloutSimulation(shape, { level: releaseLevel }).deploy('v2', { replicas: 4 }).run(1_000)
   t.strictSame(sim.serving.slice(-2), ['v2', 'v2'])
 })
