@@ -288,28 +288,47 @@ t.test('no code branches on the name of an RPC method', async (t) => {
 })
 
 t.test('code asks for a capability by name, and never compares a feature level with a fixed one', async (t) => {
-  const withLevels = files.filter((file) => /level|\blink\b/i.test(read(file)))
+  const withLevels = files.filter((file) => /level|version/i.test(read(file)))
   const found = withLevels.filter((file) => file !== 'model/capabilities.ts').flatMap((file) => bareLevelsIn(parse(file)))
-  t.strictSame(found, [`lib/base/version.ts: releaseLevel = ${releaseLevel}`], 'use `supports` of model/capabilities')
+  // These enforce the levels themselves: they compare two levels from data, or one with the highest that this release knows.
+  const mechanism = [
+    `base/version.ts: releaseLevel = ${releaseLevel}`,
+    'features/backup/header.ts: head.level > releaseLevel',
+    'features/backup/off-site/manifest.ts: head.level > releaseLevel',
+    'frontends/servers/upgrade.ts: level > releaseLevel',
+    'model/level.ts: now < releaseLevel',
+    'peer/directory/state-dir.ts: identity.format <= releaseLevel',
+    'protocol/store/level-reached.ts: levelOf(view.cluster) === releaseLevel',
+    'protocol/store/level-reached.ts: needed <= levelOf(cluster)',
+    'protocol/store/resources/cluster/ops.ts: level <= levelOf(cluster)',
+    'protocol/store/resources/cluster/rows.ts: levelOf(was) !== levelOf(now)',
+    'scheduler/node-table.ts: nodeLevelOf(node) >= level',
+  ]
+  t.strictSame(found.toSorted(), mechanism, 'use `supports` or `levelFor` of model/capabilities')
 })
 
-t.test('the check of levels detects each way to write a bare comparison', async (t) => {
+t.test('the check of levels detects the usual ways to write a bare comparison', async (t) => {
   const isBare = (code: string) => bareLevelsIn(parse('sample.ts', code)).length > 0
   for (const code of [
     'levelOf(view.cluster) < 3',
+    'levelOf(view.cluster) < needed',
+    'level >= releaseLevel',
     '5 <= nodeLevelOf(node)',
     'level === 1',
     '(status.level ?? 1) >= 6',
     '(await levelOfCluster(flow).catch(() => 0)) > 7',
     'software?.level !== 9',
     "link.version >= levelFor('dials')",
-    'levelOf(cluster) >= capabilities.cache.level',
-    'link.version < 6',
-    'const cacheLevel = 8',
+    'level >= capabilities.cache.level',
+    'version < 6',
+    'Math.max(newest.level, 9)',
+    'const level = isDelayed ? 5 : 3',
+    'const cacheLevel = 8 as const',
     "const cacheLevel = levelFor('cache')",
+    'operation({ level: 10 })',
   ])
     t.ok(isBare(code), code)
-  for (const code of ["supports(cluster, 'cache')", 'head.level > releaseLevel', 'needed <= levelOf(cluster)', 'key.version > 0'])
+  for (const code of ["supports(cluster, 'cache')", 'a.level > b.level', 'key.version > 0', 'operation({ level: 9 })'])
     t.notOk(isBare(code), code)
 })
 
@@ -338,21 +357,28 @@ t.test('the check detects an upward import and a cycle', async (t) => {
   t.strictSame(cycles(loop), ['b → c → b'])
 })
 
-/** Finds comparisons with a fixed feature level, and constants that hold one. Comparing two levels from data is fine. */
+/** Finds the code that names a feature level in another way than by a capability. */
 function bareLevelsIn(source: ts.SourceFile): string[] {
-  const found: string[] = []
   const textOf = (node: ts.Node) => node.getText(source)
-  const isFromTable = (node: ts.Node) => /^(levelFor\(|capabilities\b.*\.level$)/.test(textOf(node))
-  const isLevel = (node: ts.Node) => /level(Of\w*)?\b(?!\.length)|\blink\b.*\.version\b/i.test(textOf(node))
-  const isBare = (a: ts.Node, b: ts.Node) => isFromTable(b) || (ts.isNumericLiteral(b) && isLevel(a))
+  const numberOf = (node: ts.Node) => (ts.isNumericLiteral(node) ? Number(node.text) : Number.NaN)
+  const isFixed = (text: string) => /\blevelFor\(|\bcapabilities\b.*\.level\b/.test(text)
+  const isPair = (a: ts.Node, b: ts.Node) =>
+    (numberOf(b) >= 0 && /level\b(?!\.length)/i.test(textOf(a))) || (numberOf(b) > 1 && /\bversion$/.test(textOf(a)))
+  const isBare = (node: ts.Node): boolean => {
+    if (ts.isBinaryExpression(node) && /^([<>]=?|[!=]==?)$/.test(textOf(node.operatorToken))) {
+      const readsLevel = /\b(levelOf|nodeLevelOf|levelOfCluster|releaseLevel)\b/.test(textOf(node))
+      return readsLevel || isFixed(textOf(node)) || isPair(node.left, node.right) || isPair(node.right, node.left)
+    }
+    if (ts.isCallExpression(node) && /^Math\.m(ax|in)$/.test(textOf(node.expression)))
+      return node.arguments.some((a) => node.arguments.some((b) => numberOf(b) > 1 && isPair(a, b)))
+    if (ts.isVariableDeclaration(node) && node.initializer && /level$/i.test(textOf(node.name)))
+      return isFixed(textOf(node.initializer)) || /\b([2-9]|\d\d)\b/.test(textOf(node.initializer))
+    // Declarations up to level 9 may hold a number. A later one names its capability, so that the upgrade guide lists it.
+    return ts.isPropertyAssignment(node) && textOf(node.name) === 'level' && numberOf(node.initializer) > 9
+  }
+  const found: string[] = []
   const visit = (node: ts.Node): void => {
-    const isComparison = ts.isBinaryExpression(node) && /^([<>]=?|[!=]==?)$/.test(textOf(node.operatorToken))
-    const value = ts.isVariableDeclaration(node) && /Level$/.test(textOf(node.name)) ? node.initializer : undefined
-    if (
-      (isComparison && (isBare(node.left, node.right) || isBare(node.right, node.left))) ||
-      (value && (ts.isNumericLiteral(value) || isFromTable(value)))
-    )
-      found.push(`lib/${source.fileName}: ${textOf(node)}`)
+    if (isBare(node)) found.push(`${source.fileName}: ${textOf(node)}`)
     ts.forEachChild(node, visit)
   }
   visit(source)

@@ -109,7 +109,7 @@ t.test("install commands name this release's tarball, because a wildcard can mat
   )
 })
 
-/** The releases and numbered feature levels that a page names, outside `@since`, the tarball and sections about stored formats. */
+/** The releases and numbered feature levels that a page names, outside `@since`, the tarball and sections on formats. */
 function releasesIn(text: string): string[] {
   const prose = text
     .replace(/^#+ The format of .*\n(?:(?!#).*\n)*/gm, '')

@@ -30,7 +30,7 @@ export function optionSteps(
 function evaluateRateLimit(view: StoreView, limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
   const message = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
-  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLacks(node, 'rateLimits'))
+  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLacks(node, 'routeRateLimits'))
   if (older.length === 0) return step(message)
   return step(
     `${message}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,

@@ -106,7 +106,7 @@ export interface JobRecord {
   readonly addedAtMs: number
   /**
    * The index of the command that added it, which tells it from other jobs with its id. The replacement of an unfinished job
-   * inherits this. 0 for a job from a backup, or from before the capability `jobHistory`.
+   * inherits this. 0 for a job from a backup, or from before the capability `queueJobIdentity`.
    */
   readonly addedIn: number
   readonly state: QueueJobState

@@ -9,7 +9,7 @@ import { dayMs } from '../../base/clock.js'
 import { releaseLevel } from '../../base/version.js'
 import { levelFor } from '../capabilities.js'
 import type { MountBackup } from '../data/backup-mode.js'
-import { isWildcard } from '../traffic/http-route.js'
+import { isWildcard, type Route } from '../traffic/http-route.js'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import type { FieldMetadata } from './spec-field.js'
@@ -33,7 +33,7 @@ export function newestFieldOf(spec: ServiceSpec): NewestField {
   if (spec.task?.image === undefined && spec.task?.mounts?.length)
     return newerOf(newest, { path: 'task.mounts', level: levelFor('processMounts') })
   // Older managers refuse a wildcard by ACME.
-  if (Array.isArray(spec.routes) && spec.routes.some((route) => route?.tls === 'acme' && isWildcard(route.host)))
+  if (Array.isArray(spec.routes) && spec.routes.some(isAcmeWildcard))
     return newerOf(newest, { path: 'routes.tls for a wildcard', level: levelFor('acmeWildcards') })
   // The mode 'global' has a level of its own.
   return typeof spec.mode === 'string' ? newerOf({ path: 'mode', level: levelFor('containers') }, newest) : newest
@@ -53,6 +53,11 @@ export function levelOfTaskFields(resolved: ResolvedServiceSpec['task']): number
 function isOfSlotVolume({ task }: ServiceSpec, { target, mode }: MountBackup): boolean {
   const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
   return mode !== 'skip' && (mount === undefined || (mount.type === 'volume' && mount.source === undefined))
+}
+
+/** The route may not have been validated yet. */
+function isAcmeWildcard(route: Route | undefined): boolean {
+  return route?.tls === 'acme' && typeof route.host === 'string' && isWildcard(route.host)
 }
 
 /** The field with the higher level, or `b` if the levels are equal. */

@@ -14,7 +14,7 @@ import { pathForm } from './http-route.js'
 import type { RouteOptions } from './route-options.js'
 
 const option = { level: levelFor('routeOptions'), change: 'keep', tenant: true } as const
-const ofRateLimit = { ...option, level: levelFor('rateLimits') } as const
+const ofRateLimit = { ...option, level: levelFor('routeRateLimits') } as const
 
 /** RFC 9110 §5.6.2. */
 const tokenForm = /^[-\w!#$%&'*+.^`|~]{1,128}$/
@@ -128,7 +128,7 @@ export const routeOptionFields = {
       domain: { ...option, schema: text(/^[-\w.]{1,253}$/, 'a domain') },
     },
   },
-  preferLocal: { ...option, level: levelFor('localRoutes'), schema: flag() },
+  preferLocal: { ...option, level: levelFor('upstreamOptions'), schema: flag() },
   assets: { ...option, level: levelFor('assets'), schema: text(pathForm, 'a path such as /assets') },
   compress: {
     ...option,
@@ -143,5 +143,5 @@ export const routeOptionFields = {
     ...option,
     fields: { responseMs: { ...option, schema: someMilliseconds }, idleMs: { ...option, schema: milliseconds } },
   },
-  http2: { ...option, level: levelFor('localRoutes'), schema: flag() },
+  http2: { ...option, level: levelFor('upstreamOptions'), schema: flag() },
 } as const satisfies SpecFieldTable<RouteOptions>

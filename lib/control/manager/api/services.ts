@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
-import { supports } from '../../../model/capabilities.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import { rejectAccidentalProcess } from '../../../model/spec/built-container.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -185,10 +185,14 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
 function takeoverOps(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
   if (!supports(view.cluster, 'routeTakeover'))
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs feature level 5; see skein level show', {
-      what: 'level',
-      reason: 'upgrade-required',
-    })
+    throw new SkeinError(
+      'ERR_SKEIN_PRECONDITION',
+      `takeFrom needs feature level ${levelFor('routeTakeover')}; see skein level show`,
+      {
+        what: 'level',
+        reason: 'upgrade-required',
+      },
+    )
   rejectRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   const own = namespaceView(view, { namespace: namespaceOf(taker) })

@@ -4,7 +4,7 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
+import { levelFor, supports } from '../../../model/capabilities.js'
 import { nodeSupports } from '../../../model/level.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
@@ -23,7 +23,7 @@ export async function* accessTask(
   const view = store.view()
   const isCopyOrAttach = !['exec', 'input', 'stats'].includes(request.type)
   if (isCopyOrAttach && !supports(view.cluster, 'attachedCommands')) {
-    const message = 'copying files needs feature level 8; see skein level show'
+    const message = `copying files needs feature level ${levelFor('attachedCommands')}; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   const task = runningTask(view, visibility, ref)

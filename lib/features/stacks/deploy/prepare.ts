@@ -304,7 +304,7 @@ function withoutRouteOptions(
   readonly without: readonly string[]
 } {
   const { routes = [], ...spec } = inputSpec
-  const isLimited = !supports(level, 'rateLimits') && routes.some(({ rateLimit }) => rateLimit !== undefined)
+  const isLimited = !supports(level, 'routeRateLimits') && routes.some(({ rateLimit }) => rateLimit !== undefined)
   if (isLimited && !before?.routes?.length) return { spec, without: ["routes, because Traefik's labels give them a rateLimit"] }
   if (isLimited || supports(level, 'routeOptions')) return { spec: inputSpec, without: [] }
   if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels set access rules on them"] }

@@ -4,7 +4,7 @@
  */
 
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
-import { supports } from '../../../../model/capabilities.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import { preDeployNameOf } from '../../../../model/spec/one-off.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Visibility } from '../../../../model/tenants/namespace.js'
@@ -27,11 +27,11 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
   const { store, clock, agentLogs: open } = deps
   const isRetained = supports(store.view().cluster, 'retainedLogs')
   if (request.head !== undefined && !supports(store.view().cluster, 'logHead')) {
-    const message = 'reading logs forward (head) needs feature level 6; see skein level show'
+    const message = `reading logs forward (head) needs feature level ${levelFor('logHead')}; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   if (!isRetained && (request.access || isSearch(request))) {
-    const message = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level 5; see skein level show`
+    const message = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level ${levelFor('retainedLogs')}; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   rejectConflicts(request)

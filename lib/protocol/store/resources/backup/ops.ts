@@ -25,7 +25,10 @@ export const backupOps = {
       // as the newest backup.
       draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
     },
-    ({ schedule }) => (schedule.prune === undefined ? undefined : { what: 'a backup schedule without retention', level: 7 }),
+    ({ schedule }) =>
+      schedule.prune === undefined
+        ? undefined
+        : { what: 'a backup schedule without retention', level: levelFor('backupsWithoutPruning') },
   ),
   /**
    * Removes the schedule and its outcomes. Keeps what is known of existing backups: the last `good` one, the volumes `saved` in
@@ -51,7 +54,7 @@ export const backupOps = {
     },
     ({ history }) => ({
       what: 'an off-site backup',
-      level: history.withoutPipefail === undefined ? 6 : levelFor('pipefailWarnings'),
+      level: levelFor(history.withoutPipefail === undefined ? 'offSiteBackups' : 'pipefailWarnings'),
     }),
   ),
   /**

@@ -6,6 +6,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, optional, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { blobReservedMs, blobsMax, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
@@ -56,7 +57,7 @@ export const blobOps = {
       const blob = isRetained ? was : { id, digest, sizeBytes, sealed, holders: [], ...inNamespace(namespace) }
       write(draft, { ...blob, reservedUntilMs: draft.atMs + blobReservedMs, uploadAt })
     },
-    () => ({ what: 'sending files and images', level: 5 }),
+    () => ({ what: 'sending files and images', level: levelFor('blobs') }),
   ),
   /** Completes an upload. Any earlier replicas were lost and had different encrypted bytes, so `node` becomes the only holder. */
   'blob.store': operation({ level: 5, fields: { ...ofBlob, id: string, file: string, node: string } }, (draft, op) => {

@@ -233,7 +233,7 @@ function machineNotReady(name: string, message: string): SkeinError<'ERR_SKEIN_P
 function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): LevelRequirement | undefined {
   return version === undefined
     ? needOfNamespace({ ...inNamespace(tenantOf(name)) })
-    : { what: `codec.version of machine ${plainName(name)}`, level: 5 }
+    : { what: `codec.version of machine ${plainName(name)}`, level: levelFor('machineDigests') }
 }
 
 export type MachineOp = OpsOf<typeof machineOps>

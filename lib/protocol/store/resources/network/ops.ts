@@ -101,7 +101,7 @@ export function rejectTakenName(view: StoreView, name: string, namespace: string
 }
 
 function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): LevelRequirement | undefined {
-  return engine && { what: 'network.create', level: 3 }
+  return engine && { what: 'network.create', level: levelFor('containers') }
 }
 
 function needOfRouting({ routedSubnet }: { readonly routedSubnet?: string }): LevelRequirement | undefined {

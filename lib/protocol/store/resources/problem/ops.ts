@@ -5,6 +5,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, number, object, optional, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { webhookId } from '../../../../model/problem.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
@@ -19,11 +20,14 @@ export const problemOps = {
    * `sealed` is the encrypted URL and secret, and `receiver` is an id that changes with the URL. A new receiver starts without
    * notices, so it is sent all active alerts.
    */
-  'webhook.set': operation({ level: 5, fields: { receiver: string, sealed: bytes } }, (draft, { receiver, sealed }) => {
-    if (draft.tables.webhook()?.receiver !== receiver) forgetNotices(draft)
-    draft.write({ kind: 'webhook', key: webhookId, record: { id: webhookId, receiver, sealed, updatedAtMs: draft.atMs } })
-  }),
-  'webhook.remove': operation({ level: 5, fields: {} }, (draft) => {
+  'webhook.set': operation(
+    { level: levelFor('webhooks'), fields: { receiver: string, sealed: bytes } },
+    (draft, { receiver, sealed }) => {
+      if (draft.tables.webhook()?.receiver !== receiver) forgetNotices(draft)
+      draft.write({ kind: 'webhook', key: webhookId, record: { id: webhookId, receiver, sealed, updatedAtMs: draft.atMs } })
+    },
+  ),
+  'webhook.remove': operation({ level: levelFor('webhooks'), fields: {} }, (draft) => {
     if (draft.tables.webhook() === undefined) throw noWebhook()
     forgetNotices(draft)
     draft.write({ kind: 'webhook', key: webhookId, record: undefined })

@@ -62,7 +62,7 @@ export function backlogOf(queues: QueueView, key: string): number {
 
 /** True if the cluster's feature level lets jobs record the log index at which they were added (`addedIn`). */
 export function hasJobHistory(view: Parameters<typeof hasJobControl>[0]): boolean {
-  return supports(view.cluster, 'jobHistory')
+  return supports(view.cluster, 'queueJobIdentity')
 }
 
 /** The job that had this id just after the command with index `version`. Undefined if it is no longer known. */

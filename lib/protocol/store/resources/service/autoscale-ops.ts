@@ -2,6 +2,7 @@
 
 import { array, natural, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { keyIn } from '../../../../model/apps/lease.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { scalingObstacleKinds } from '../../../../model/spec/autoscale.js'
 import { operation } from '../../operation.js'
 import { admitService } from '../namespace/admit.js'
@@ -16,7 +17,7 @@ export const autoscaleOps = {
    */
   'service.autoscaled': operation(
     {
-      level: 5,
+      level: levelFor('autoscaling'),
       fields: {
         id: string,
         version: natural,

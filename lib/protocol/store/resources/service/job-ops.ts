@@ -4,6 +4,7 @@
  */
 
 import { boolean, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { jobRunsRetained, type RunRecord, runStates } from '../../../../model/tasks/job-run.js'
 import { type OpsOf, operation } from '../../operation.js'
@@ -20,7 +21,8 @@ export const jobOps = {
       const fields = { preDeployedVersion: specVersion, ...(job !== undefined && { preDeployJob: job }) }
       if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, ...fields } })
     },
-    ({ job }) => (job === undefined ? undefined : { what: 'the output of a pre-deploy task', level: 8 }),
+    ({ job }) =>
+      job === undefined ? undefined : { what: 'the output of a pre-deploy task', level: levelFor('preDeployOutput') },
   ),
   /**
    * Records that the service's `dependsOn` was satisfied for its current task template. `specVersion` is omitted when this

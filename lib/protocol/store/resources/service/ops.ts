@@ -391,7 +391,7 @@ export function cannotRenameError({ spec }: Service, name: string): SkeinError<'
 }
 
 function levelForHandover({ handover }: { readonly handover?: unknown }): LevelRequirement | undefined {
-  return handover === undefined ? undefined : { what: 'a handover of routes and ports', level: 7 }
+  return handover === undefined ? undefined : { what: 'a handover of routes and ports', level: levelFor('servedRoutes') }
 }
 
 function levelForSpec(spec: ServiceSpec): LevelRequirement {

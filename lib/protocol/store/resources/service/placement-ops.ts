@@ -5,6 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import type { StoreDraft } from '../../draft.js'
@@ -35,7 +36,7 @@ export const placementOps = {
    */
   'rebalance.step': operation(
     {
-      level: 5,
+      level: levelFor('rebalancing'),
       fields: {
         id: string,
         specVersion: natural,

@@ -66,8 +66,8 @@ export const stopOps = {
         ...was,
         ...wokenCount(draft, was),
         ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
-        // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so that
-        // the old one does not run.
+        // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so
+        // that the old one does not run.
         ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
         startedAtMs: atMs,
         // A schedule counts from this time, so the times that it has missed are skipped.
