@@ -52,6 +52,8 @@ export function readArguments(args: readonly string[], cwd: string, drawnSeed: n
   const path = (input: string | undefined): string | undefined => input && resolve(cwd, input)
   for (const name of ['release', 'engine'] as const)
     if (!existsSync(path(values[name]) ?? '.')) throw new Error(`--${name}: ${values[name]} does not exist`)
+  if (values.engine !== undefined && !existsSync(resolve(cwd, values.engine, 'dockerd')))
+    throw new Error(`--engine: ${values.engine} holds no dockerd; see scripts/unpack-engine.sh`)
   const stepsFile = path(values.steps) || undefined
   // No step has a dot or a slash.
   const isFile = stepsFile !== undefined && (existsSync(stepsFile) || /^[^\s;]*[./]\S*$/.test(values.steps ?? ''))

@@ -30,7 +30,8 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
   const { seed, steps, minutes, release: archive, asRoot } = args
   const engineDir = args.engine ?? join(projectDir, 'node_modules', '.cache', 'skein-engine')
   // This must precede `isolate`, because the lab has no route to Debian's mirror.
-  execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: 'inherit' })
+  if (args.engine === undefined)
+    execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: ['ignore', 'ignore', 'inherit'] })
   const site = new Site({ lab: isolate(), engineDir, archive, asRoot })
   const transcript = new Transcript(console.log)
   const year = new Year(site, transcript, { builds: !args.isPushed && archive === undefined })
