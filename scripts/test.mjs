@@ -2,9 +2,10 @@
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
+import { dirname, isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { endAllContained, startContained } from './test/contained.mjs'
+import { chosenDockerd, installedEngine } from './test/engines.mjs'
 import { environmentOf } from './test/inputs.mjs'
 import { installNode } from './test/node-versions.mjs'
 import { planOf } from './test/plan.mjs'
@@ -12,7 +13,7 @@ import { Progress } from './test/progress.mjs'
 import { Record } from './test/record.mjs'
 import { Results } from './test/results.mjs'
 import { inOrder, runTogether } from './test/schedule.mjs'
-import { batchOf, computes, isInSuite, onEachNode, onSecondEngine, solitary } from './test/suites.mjs'
+import { batchOf, computes, isInSuite, onEachNode, solitary, splitByEngine } from './test/suites.mjs'
 import { runTapFiles } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -38,7 +39,6 @@ const processors = Math.min(2, availableParallelism())
 
 const allNames = listNames()
 const plan = readPlan()
-const otherEngine = plan.engine && resolve(plan.engine)
 const record = new Record([records.committed, records.local])
 const results = plan.suite.includes('release') ? new Results(root) : undefined
 if (plan.fresh) results?.clear()
@@ -79,30 +79,42 @@ process.exit(failed === 0 ? 0 : 1)
 async function runTests() {
   const { names, fullSuites } = plan
   const isSolitary = (name) => solitary.includes(batchOf(name))
-  const together = names.filter((name) => !isSolitary(name))
-  const again = otherEngine ? onSecondEngine(plan) : []
-  if (!otherEngine && fullSuites.includes('release')) {
-    progress.counts.skipped++
-    skips.push('there is no second engine; .ci/run unpacks one, and --engine names another')
-  }
-  const portable = together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
+  const runs = runsByEngine()
+  const jobsOf = (isWanted) => runs.flatMap(({ names, ...options }) => testJobs(names.filter(isWanted), options))
+  const portable = names.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
   const checks = [...new Set(fullSuites.flatMap((suite) => checksOf[suite] ?? []))]
   const jobs = [
     // The failures of checks should show early.
     ...checks.map((each) => ({ cost: { wall: 1, cpu: 1 }, run: () => check(...each) })),
     ...inOrder([
-      ...testJobs(together),
-      ...testJobs(again, { engine: otherEngine, label: 'second engine: ' }),
+      ...jobsOf((name) => !isSolitary(name)),
       ...plan.node.flatMap((version) => testJobs(portable, { node: otherNode(version), version, label: `node ${version}: ` })),
     ]),
   ]
-  const last = testJobs(names.filter(isSolitary), { engine: otherEngine })
-  progress.files.total = names.length + again.length + plan.node.length * portable.length
+  progress.files.total = runs.flatMap((run) => run.names).length + plan.node.length * portable.length
   await runTogether(jobs, processors, ending.signal)
-  for (const job of last) if (!ending.signal.aborted) await job.run()
+  for (const job of jobsOf(isSolitary)) if (!ending.signal.aborted) await job.run()
   record.write(records.local, allNames)
   if (plan.record) record.write(records.committed, allNames)
-  progress.print(`${names.length} test files in ${progress.elapsed}; the slowest, in seconds:\n${record.slowest()}`)
+  progress.print(
+    `${new Set(runs.flatMap((run) => run.names)).size} test files in ${progress.elapsed}; the slowest, in seconds:\n${record.slowest()}`,
+  )
+}
+
+/** Groups the files by engine. Each group has its `names`, and options for `runBatch`. */
+function runsByEngine() {
+  const { usual, installed } = splitByEngine(plan, allNames)
+  const runs = [
+    { names: usual.filter((name) => !installed.includes(name)), engine: plan.engine },
+    { names: installed, engine: installedEngine() },
+  ]
+  const repeated = usual.filter((name) => installed.includes(name))
+  if (plan.engine ?? chosenDockerd(process.env)) runs.push({ names: repeated, engine: plan.engine, label: 'newest engine: ' })
+  else if (repeated.length > 0) {
+    progress.counts.skipped++
+    skips.push('there is no second engine; .ci/run unpacks the newest, and --engine names another')
+  }
+  return runs
 }
 
 async function check(name, command, ...args) {
@@ -146,7 +158,7 @@ function testJobs(names, options = {}) {
 /**
  * @param options.node A promise of the path of another Node than this one.
  * @param options.version The version of that Node, as `--node` takes it.
- * @param options.engine The directory of another `dockerd` than the installed one.
+ * @param options.engine The directory of another `dockerd` than the tests' default.
  * @param options.label Tells this run of the files from their usual one.
  */
 async function runBatch(batch, members, { node = process.execPath, version, engine, label = '' }) {

@@ -33,7 +33,8 @@ jobs:
   full:
     runs-on: ubuntu-latest
     timeout-minutes: 90
-    # .ci/run installs Debian's packages, and the system tests create namespaces and start their own Docker engines.
+    # .ci/run installs Debian's packages and unpacks its newest Docker engine. The system tests create namespaces and start their
+    # own engines.
     container:
       image: node:20-bookworm
       options: --privileged --init

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { chosenDockerd } from './engines.mjs'
 
 /** Git pathspecs. The documents count, because tests run their recipes and build the site. The times only order the files. */
 const sources = [
@@ -31,7 +32,7 @@ export function environmentOf({ node, flags, variables }) {
   return {
     host: [process.platform, process.arch, process.getuid?.()],
     node: versionOf(node),
-    engine: versionOf(env.SKEIN_TEST_DOCKERD ?? 'dockerd'),
+    engine: versionOf(chosenDockerd(env) ?? 'dockerd'),
     flags,
     variables: names.sort().map((name) => [name, env[name]]),
   }

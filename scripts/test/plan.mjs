@@ -1,5 +1,6 @@
 // Turns the runner's command line into what it runs. CONTRIBUTING.md describes the flags.
 import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { filesOf, partsOf } from './parts.mjs'
 import { isInSuite, moreSeeds, suites, tiers } from './suites.mjs'
@@ -15,9 +16,6 @@ const options = {
   times: { type: 'boolean' },
 }
 
-/** Where `.ci/run` unpacks the second engine. */
-const engineOfCi = '/usr/local/lib/skein-test-engine'
-
 /**
  * Returns the flags' values, the `names` of the files to run, and the `fullSuites` that run, with their checks.
  * @throws an error whose message is for the user
@@ -29,7 +27,9 @@ export function planOf(args, allNames) {
   const namesIn = (some) =>
     allNames.filter((name) => some.some((suite) => isInSuite(suite, name)) || (values['all-seeds'] && moreSeeds.includes(name)))
   const givenOr = (usual) => (values.suite.length > 0 ? values.suite : usual)
-  const engine = values.engine ?? (values.suite.includes('release') && existsSync(engineOfCi) ? engineOfCi : undefined)
+  const engine = values.engine && resolve(values.engine)
+  if (engine !== undefined && !existsSync(join(engine, 'dockerd')))
+    throw new Error(`--engine: ${engine} holds no dockerd; see scripts/unpack-engine.sh`)
   const flags = { ...values, engine, maySkip: new RegExp(values['may-skip']) }
   if (parts.length === 0) return { ...flags, fullSuites: givenOr(['main']), names: namesIn(givenOr(['main'])) }
 

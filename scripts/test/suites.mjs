@@ -296,26 +296,40 @@ const onSharedEngines = [
   'system/engine/docker-files',
   'system/engine/docker-health',
   'system/engine/docker-logs',
+  'system/engine/version',
   'system/traffic/http-containers',
   'system/packed',
   'system/traffic/ports-machines',
   'system/quick-start-container',
 ]
 
-/** The tests of images, builds, names and restores. They depend on the engine's version and on its image store. */
-const onEachEngine = [
-  'system/engine/builds',
-  'system/engine/docker-files',
-  'system/engine/image-pins',
-  'system/engine/images',
-  'system/engine/outside-events',
-  'system/traffic/names-containers',
-  'system/traffic/names-hosts',
-  'system/routed/two-hosts',
-  'system/routed/faults',
-  'system/engine/travel',
-  ...restoreKills,
+/** The container tests: the files that start Docker engines through test/support/engine.ts. */
+const containerTests = [
+  'system/compose-mode/',
+  'system/container-host',
+  'system/engine/',
+  'system/namespaces',
+  'system/packed',
+  'system/platforms/windows',
+  'system/quick-start-container',
+  'system/rebuild/databases',
+  'system/rebuild/faults',
+  'system/rebuild/shop',
+  'system/restore-kills/',
+  'system/routed/',
+  'system/swarm',
+  'system/traffic/http-containers',
+  'system/traffic/names-',
+  'system/traffic/persistent-proxy',
+  'system/traffic/ports-machines',
+  'system/voting-app',
 ]
+
+/** The files of `release` that depend on the engine's version or image store. They run on the installed engine and on the newest. */
+const onEachEngine = ['system/engine/image-pins', 'system/engine/outside-events', 'system/routed/faults', ...restoreKills]
+
+/** These container tests never run on the installed engine. The long ones run alone, so a second run would cost too much. */
+const onlyOnNewestEngine = ['system/engine/version', 'system/routed/patroni', 'system/swarm']
 
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's handles, HTTP/2 or stack traces. */
 export const onEachNode = ['virtual/callbacks/cases', 'cluster/traffic/http2', 'cluster/traffic/persistent-proxy']
@@ -336,11 +350,20 @@ export const solitary = [
   'system/swarm',
 ]
 
-/** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
-export function onSecondEngine({ names, fullSuites }) {
-  if (fullSuites.includes('release')) return onEachEngine
-  const repeated = fullSuites.length > 0 ? ['system/engine/builds', 'system/engine/images'] : onEachEngine
-  return names.filter((name) => repeated.includes(name))
+/**
+ * Splits a plan's files by engine. Only `release` uses the `installed` one, and a whole run of it adds the container tests of CI.
+ * The `usual` files get the newest engine, if they need any. A file may be in both lists.
+ */
+export function splitByEngine({ names, suite, fullSuites }, allNames) {
+  if (!suite.includes('release')) return { usual: names, installed: [] }
+  const candidates = fullSuites.includes('release') ? allNames : names
+  const installed = candidates.filter((name) => isContainerTest(name) && !onlyOnNewestEngine.includes(name))
+  const isRepeated = (name) => onEachEngine.includes(name) || (suite.includes('system') && isInSuite('system', name))
+  return { usual: names.filter((name) => !installed.includes(name) || isRepeated(name)), installed }
+}
+
+export function isContainerTest(name) {
+  return isAmong(containerTests, name)
 }
 
 export function isInSuite(suite, name) {

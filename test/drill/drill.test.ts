@@ -14,13 +14,13 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { lacksRelease } from '../support/earlier-releases.js'
+import { chosenDockerd } from '../support/engine.js'
 import { drillBlocker } from './real.js'
 import { previousRelease, projectDir } from './site/software.js'
 import { parseSteps } from './steps.js'
 
-const dockerd = process.env.SKEIN_TEST_DOCKERD
-const skip =
-  drillBlocker() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:release -- --engine DIR')
+const dockerd = chosenDockerd()
+const skip = drillBlocker() ?? (dockerd === undefined && 'needs an engine with containerd’s store; see scripts/unpack-engine.sh')
 // The hosts install the previous release too. `lacksRelease` builds it, which must not count against the timeout.
 if (!skip) lacksRelease(previousRelease)
 const timeout = 580_000

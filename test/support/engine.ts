@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import {
   closeSync,
   copyFileSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   openSync,
@@ -25,17 +26,30 @@ import { isolate, labAddress, labBlocker } from './lab.js'
 /** An engine runs several short Go programs for each container. These settings save a quarter of their CPU time. */
 export const lowCpuGoEnv = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
 
+/** Where `.ci/run` unpacks the newest engine. scripts/test/engines.mjs looks there too. */
+const unpackedDir = '/usr/local/lib/skein-test-engine'
+
+/** Starts the newest engine with containerd's image store. It is undefined until scripts/unpack-engine.sh has finished. */
+export const unpackedDockerd = existsSync(join(unpackedDir, 'versions')) ? join(unpackedDir, 'dockerd') : undefined
+
+/** The `dockerd` that tests start, or undefined if they fall back to the installed one. The runner's `--engine` sets the variable. */
+export function chosenDockerd(): string | undefined {
+  return process.env.SKEIN_TEST_DOCKERD ?? unpackedDockerd
+}
+
 let entered: Lab | undefined
 
 /**
  * Call this first in a test file. Outside a lab, it runs the whole file again inside one and exits with its code. If this machine
  * cannot create a lab, the file is skipped with the reason.
  *
- * Benchmarks set `isMeasuring`, which leaves the Go runtime settings of the engines at their defaults.
+ * Benchmarks set `isMeasuring`, which leaves the Go runtime settings of the engines at their defaults. They also default to the
+ * installed engine, so that their figures do not change with Debian unstable.
  */
 export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
   const blocker = labBlocker()
-  if (!isMeasuring) Object.assign(process.env, lowCpuGoEnv)
+  if (isMeasuring) process.env.SKEIN_TEST_DOCKERD ??= 'dockerd'
+  else Object.assign(process.env, lowCpuGoEnv)
   if (blocker === undefined) {
     entered ??= new Lab(isolate())
     return entered
@@ -225,7 +239,7 @@ export class TestEngine {
     ]
     const flags = ['--insecure-registry=10.99.0.0/24', '--exec-opt=native.cgroupdriver=cgroupfs', ...this.#flags]
     for (const file of ['pid', 'exec/containerd/containerd.pid']) rmSync(join(dir, file), { force: true })
-    this.#process = await serve(this.machine, dir, [process.env.SKEIN_TEST_DOCKERD ?? 'dockerd', ...pathFlags, ...flags], () =>
+    this.#process = await serve(this.machine, dir, [chosenDockerd() ?? 'dockerd', ...pathFlags, ...flags], () =>
       this.docker.ping(),
     )
   }
