@@ -1,6 +1,7 @@
 /** Ports for addresses that a test must know in advance. No two processes get the same port, even in two runs at once. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
+import { checkWildcardBind } from '../../lib/base/net/wildcard-bind.js'
 
 /** Above the ports in the manual's examples, and below those of the demo, of tasks, of services and of the kernel. */
 const range = { first: 8_200, end: 10_000 }
@@ -36,10 +37,13 @@ async function* ownPorts(): AsyncGenerator<number, void> {
 }
 
 /** Undefined if the port is taken. */
-function listenOn(port: number, host: string): Promise<Server | undefined> {
-  const server = createServer((socket) => socket.destroy()).listen({ port, host, exclusive: true })
-  return once(server, 'listening').then(
-    () => server,
-    () => undefined,
-  )
+async function listenOn(port: number, host: string): Promise<Server | undefined> {
+  try {
+    await checkWildcardBind(port, host)
+    const server = createServer((socket) => socket.destroy()).listen({ port, host, exclusive: true })
+    await once(server, 'listening')
+    return server
+  } catch {
+    return undefined // the caller tries the next port
+  }
 }

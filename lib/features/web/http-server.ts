@@ -5,6 +5,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
+import { checkWildcardBind } from '../../base/net/wildcard-bind.js'
 
 export interface HttpServer {
   /** host:port, with the port that was bound. */
@@ -69,6 +70,7 @@ export async function serveHttp(
   try {
     const at = parseHostPort(listen)
     if (at === undefined) throw new Error('expected host:port')
+    await checkWildcardBind(at.port, at.host)
     await once(server.listen(at), 'listening')
   } catch (cause) {
     throw listenFailure(option, listen, cause)

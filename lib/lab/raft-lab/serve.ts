@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { checkWildcardBind } from '../../base/net/wildcard-bind.js'
 import { readPage } from '../../features/web/read-page.js'
 import type { Course } from './course.js'
 
@@ -34,6 +35,7 @@ export async function serveLab(
     else if (method !== 'GET' && method !== 'HEAD') response.writeHead(405, { allow: 'GET, HEAD' }).end()
     else response.writeHead(200, { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': policy }).end(html)
   })
+  await checkWildcardBind(port, host)
   await once(server.listen(port, host), 'listening')
   return {
     url: `http://${host.includes(':') ? `[${host}]` : host}:${(server.address() as AddressInfo).port}/`,

@@ -6,6 +6,7 @@ import { WebSocket, WebSocketServer } from 'ws'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
+import { checkWildcardBind } from '../../base/net/wildcard-bind.js'
 import { frameMaxBytes } from '../../base/wire/index.js'
 import { type Credentials, strangersContext, tlsOptions } from '../../protocol/security/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
@@ -138,6 +139,9 @@ class WsListener implements Listener {
 
   async bind(host: string, port: number): Promise<void> {
     const requested = formatHostPort({ host, port })
+    await checkWildcardBind(port, host).catch((error: Error) => {
+      throw listenError(requested, error)
+    })
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', (error) => reject(listenError(requested, error)))
       // Without `exclusive`, workers of node:cluster (and pm2) share one socket, and a link could reach any of them.

@@ -3,12 +3,14 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, isIPv4, type Server } from 'node:net'
 import { messageOf } from '../../base/errors.js'
+import { checkWildcardBind } from '../../base/net/wildcard-bind.js'
 import { driverPhrases } from '../../model/legacy-text/tasks.js'
 import { formatClaim, type PortClaim } from '../../model/traffic/port.js'
 import type { SocketHandle } from './handles.js'
 
 /** Connections start paused and may be half open. @param inherited A socket that is bound already. */
 export async function bindTcp({ port, address }: PortClaim, inherited?: SocketHandle): Promise<Server> {
+  if (inherited === undefined) await checkWildcardBind(port, address)
   const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 }
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true, ...keepAlive })
   await once(server.listen(inherited ?? { port, host: address, exclusive: true }, 4_096), 'listening')

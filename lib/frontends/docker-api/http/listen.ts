@@ -6,6 +6,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
+import { checkWildcardBind } from '../../../base/net/wildcard-bind.js'
 import { ownSocketMtime } from '../../../base/own-socket.js'
 import { rejectOnWindows } from '../../../base/windows.js'
 
@@ -76,6 +77,7 @@ export async function listenOnPort(listen: string, tls: DockerApiTls, serve: Ser
   try {
     const at = parseHostPort(listen)
     if (at === undefined) throw new Error('expected host:port')
+    await checkWildcardBind(at.port, at.host)
     await once(server.listen(at), 'listening')
   } catch (cause) {
     throw failure('listen', listen, cause)
