@@ -3,6 +3,8 @@
  * the volume's current files, so only differences are sent. In entry paths, the volume's root is `0`. Entries that lead outside
  * the volume are rejected.
  */
+
+import { type ArchiveItem, appleDoubleWarning, markAppleDoubles } from './apple-double.js'
 import { adaptLayout, seenPathOf } from './import-layout.js'
 import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
@@ -58,12 +60,23 @@ export async function* changesOfTar(
     yield* remote.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
   const withAttributes: string[] = []
-  let [totalBytes, hasFiles, attributed] = [0, false, 0]
-  for await (const { entry, read } of adaptLayout(itemsOf(archive), destination)) {
+  const appleDoubles: string[] = []
+  let [totalBytes, hasFiles, attributed, appleDoubleCount] = [0, false, 0, 0]
+  // AppleDouble entries are imported like other files, as GNU tar extracts them, because a restored backup must not lose any. Only
+  // the one that macOS's tar writes before the top directory is left out: the import of an empty directory must stay empty.
+  async function* items(): AsyncGenerator<ArchiveItem> {
+    let isFirst = true
+    for await (const item of markAppleDoubles(itemsOf(archive))) {
+      if (item.describes !== undefined && appleDoubleCount++ < namedMax) appleDoubles.push(item.entry.path)
+      if (!isFirst || item.describes !== '0') yield item
+      isFirst = false
+    }
+  }
+  for await (const { entry, read, describes } of adaptLayout(items(), destination)) {
     const { path, type, link } = entry
     // An entry with a `mask` has an ACL or extended attributes, which are not imported. The warning names the first few.
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
-    hasFiles ||= isAtOrBelow(path, mountedPath) && (path !== mountedPath || type === 'file')
+    hasFiles ||= describes !== '0' && isAtOrBelow(path, mountedPath) && (path !== mountedPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && ((path === '0' && !destination.mayBeFile) || directories.has(path)))
       throw new PermanentMirrorError(`${displayPath(path)} is both a directory and a ${type}`)
@@ -88,14 +101,14 @@ export async function* changesOfTar(
       `the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`,
     )
   }
-  const warning = attributesWarning(withAttributes, attributed)
-  if (warning !== undefined) onWarning?.(warning)
+  for (const warning of [attributesWarning(withAttributes, attributed), appleDoubleWarning(appleDoubles, appleDoubleCount)])
+    if (warning !== undefined) onWarning?.(warning)
   // The key identifies the listing that these changes are based on. The receiver rejects them if another import has begun since.
   yield { type: 'key', key: remote.key }
   yield* remote.end(totalBytes)
 }
 
-async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
+async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<ArchiveItem> {
   for await (const read of readTar(verifyTarChecksum(archive))) yield { entry: entryOf(read), read }
 }
 
