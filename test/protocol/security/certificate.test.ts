@@ -2,7 +2,7 @@
  * Tests skein's own X.509 and DER encoding against Node's parser and OpenSSL. A certificate's subject holds the cluster id (O),
  * the role (OU) and the node id (CN).
  */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import fc from 'fast-check'
@@ -19,6 +19,7 @@ import {
 } from '../../../lib/protocol/security/certificate.js'
 import * as der from '../../../lib/protocol/security/der.js'
 import { checkPublicKey, fingerprint, makeKeyPair, signBytes, verifyBytes } from '../../../lib/protocol/security/keys.js'
+import { needsPrograms } from '../../support/programs.js'
 
 const dayMs = 86_400_000
 const nowMs = Date.UTC(2026, 10, 21)
@@ -74,33 +75,36 @@ t.test('a different root with the same name is not accepted as issuer', async (t
   t.notOk(isIssuedBy(readCertificate(nodeDer), readCertificate(other)))
 })
 
-t.test('openssl verifies our certificates, also through a root that the previous root cross-signed', async (t) => {
-  const dir = t.testdir()
-  const openssl = (...args: string[]): string => execFileSync('openssl', args, { cwd: dir, encoding: 'utf8' })
-  try {
-    openssl('version')
-  } catch {
-    return t.comment('skipped: no openssl here')
-  }
-  const nextKeys = await makeKeyPair()
-  const next = { cluster, id: 'root00000002' }
-  const cross = issueRootCertificate(issuer, next, nextKeys.publicKey, rootValidity, serial())
-  const young = issueCertificate({ name: next, keys: nextKeys }, subject, nodeKeys.publicKey, validity, serial())
-  for (const [name, bytes] of Object.entries({ root: rootDer, node: nodeDer, cross, young }))
-    writeFileSync(`${dir}/${name}.pem`, toPem(bytes))
-  const at = String(nowMs / 1000)
-  const strict = ['verify', '-x509_strict', '-attime', at, '-CAfile', 'root.pem']
-  t.match(openssl(...strict, '-purpose', 'sslserver', 'node.pem'), /node\.pem: OK/)
-  t.match(openssl(...strict, '-purpose', 'sslclient', 'node.pem'), /node\.pem: OK/)
-  t.match(openssl(...strict, '-untrusted', 'cross.pem', 'young.pem'), /young\.pem: OK/)
-  const text = openssl('x509', '-in', 'node.pem', '-noout', '-text')
-  t.match(text, /Version: 3/)
-  t.match(text, /Subject: O = cluster00001, OU = worker, CN = node00000001/)
-  t.match(text, /Signature Algorithm: ecdsa-with-SHA256/)
-  t.match(text, /X509v3 Key Usage: critical\s+Digital Signature/)
-  t.match(openssl('x509', '-in', 'root.pem', '-noout', '-text'), /Key Usage: critical\s+Certificate Sign, CRL Sign/)
-  t.throws(() => openssl('verify', '-attime', String(nowMs / 1000 + 91 * 86_400), '-CAfile', 'root.pem', 'node.pem'))
-})
+t.test(
+  'openssl verifies our certificates, also through a root that the previous root cross-signed',
+  needsPrograms('openssl'),
+  async (t) => {
+    const dir = t.testdir()
+    const openssl = (...args: string[]): string => execFileSync('openssl', args, { cwd: dir, encoding: 'utf8' })
+    const nextKeys = await makeKeyPair()
+    const next = { cluster, id: 'root00000002' }
+    const cross = issueRootCertificate(issuer, next, nextKeys.publicKey, rootValidity, serial())
+    const young = issueCertificate({ name: next, keys: nextKeys }, subject, nodeKeys.publicKey, validity, serial())
+    for (const [name, bytes] of Object.entries({ root: rootDer, node: nodeDer, cross, young }))
+      writeFileSync(`${dir}/${name}.pem`, toPem(bytes))
+    const at = String(nowMs / 1000)
+    const strict = ['verify', '-x509_strict', '-attime', at, '-CAfile', 'root.pem']
+    t.equal(openssl(...strict, '-purpose', 'sslserver', 'node.pem').trim(), 'node.pem: OK')
+    t.equal(openssl(...strict, '-purpose', 'sslclient', 'node.pem').trim(), 'node.pem: OK')
+    t.equal(openssl(...strict, '-untrusted', 'cross.pem', 'young.pem').trim(), 'young.pem: OK')
+    const text = openssl('x509', '-in', 'node.pem', '-noout', '-text')
+    t.match(text, /Version: 3/)
+    // OpenSSL 1.1 to 3.1 put spaces around `=`. Other versions and LibreSSL do not.
+    t.match(text, /Subject: O ?= ?cluster00001, OU ?= ?worker, CN ?= ?node00000001$/m)
+    t.match(text, /Signature Algorithm: ecdsa-with-SHA256/)
+    t.match(text, /X509v3 Key Usage: critical\s+Digital Signature/)
+    t.match(openssl('x509', '-in', 'root.pem', '-noout', '-text'), /Key Usage: critical\s+Certificate Sign, CRL Sign/)
+    // Some versions of LibreSSL report an expired certificate on stdout, and still exit with 0.
+    const later = ['verify', '-attime', String(nowMs / 1000 + 91 * 86_400), '-CAfile', 'root.pem', 'node.pem']
+    const { stdout, stderr } = spawnSync('openssl', later, { cwd: dir, encoding: 'utf8' })
+    t.match(stdout + stderr, /error 10 at 0 depth lookup: ?certificate has expired/)
+  },
+)
 
 t.test('validity beyond 2049 is written with four digits of the year', async (t) => {
   const late = { notBeforeMs: Date.UTC(2049, 11, 31, 23, 59, 59), notAfterMs: Date.UTC(2050, 0, 1) }
