@@ -4,13 +4,14 @@
  * assertions with replay commands.
  */
 import t from 'tap'
+import { needsPrograms } from '../support/programs.js'
 import { createProject } from './project.js'
 
 const head = `import { watchPairs, watchSeeds } from ${JSON.stringify(import.meta.resolve('../support/failed-cases.js'))}\n`
 const [long, timeout] = [`${'word '.repeat(1_500)}end`, 200_000]
 t.setTimeout(timeout)
 
-t.test('the end of a run shows every failed case in full, with its replay', { timeout }, async (t) => {
+t.test('the end of a run shows every failed case in full, with its replay', { timeout, ...needsPrograms('git') }, async (t) => {
   const { write, writeTest, run } = createProject(t)
   write(
     'pairs.js',
@@ -47,26 +48,30 @@ t.test('the end of a run shows every failed case in full, with its replay', { ti
 })
 
 // A time limit kills the process in the same way.
-t.test('an interrupted run shows what had failed, also behind a test that hangs', { timeout }, async (t) => {
-  const { write, writeTest, run } = createProject(t)
-  write('pairs.js', `console.log('FAILED web: a  # data: lost'); setInterval(() => {}, 1000)`)
-  writeTest(
-    'virtual/a',
-    `${head}t.test('hangs', (t) => watchPairs({
+t.test(
+  'an interrupted run shows what had failed, also behind a test that hangs',
+  { timeout, ...needsPrograms('git') },
+  async (t) => {
+    const { write, writeTest, run } = createProject(t)
+    write('pairs.js', `console.log('FAILED web: a  # data: lost'); setInterval(() => {}, 1000)`)
+    writeTest(
+      'virtual/a',
+      `${head}t.test('hangs', (t) => watchPairs({
       fail(...args) {
         t.fail(...args)
         setImmediate(() => process.kill(process.ppid, 'SIGINT'))
       },
     }, ['pairs.js']))`,
-  )
-  t.match(await run('virtual'), { end: 1, output: /data: lost\nreplay: npm run pairs -- --case 'web: a'\n.*was interrupted/s })
+    )
+    t.match(await run('virtual'), { end: 1, output: /data: lost\nreplay: npm run pairs -- --case 'web: a'\n.*was interrupted/s })
 
-  writeTest(
-    'virtual/a',
-    `t.jobs = 2
+    writeTest(
+      'virtual/a',
+      `t.jobs = 2
     t.test('hangs', () => new Promise(() => setInterval(() => {}, 1000)))
     t.test('fails', async (t) => t.fail('seed 7'))
     t.test('ends', async () => { setImmediate(() => process.kill(process.pid, 'SIGKILL')) })`,
-  )
-  t.match(await run('virtual'), { end: 1, output: /not ok: virtual\/a > fails > seed 7/ })
-})
+    )
+    t.match(await run('virtual'), { end: 1, output: /not ok: virtual\/a > fails > seed 7/ })
+  },
+)

@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { needsPrograms } from '../support/programs.js'
 import { createProject } from './project.js'
 
 const load = (name: string) => import(new URL(`../../../scripts/test/${name}.mjs`, import.meta.url).href)
@@ -12,7 +13,7 @@ const [{ Results }, { environmentOf, hashSources }] = await Promise.all(['result
 const [pass, timeout] = [{ passed: 12, failed: 0, skipped: 0 }, 200_000]
 t.setTimeout(timeout)
 
-t.test('a killed run continues, and --fresh starts again', { timeout }, async (t) => {
+t.test('a killed run continues, and --fresh starts again', { timeout, ...needsPrograms('git') }, async (t) => {
   const { writeTest, run } = createProject(t)
   // Runs the release suite's files below test/drill, which are stubs here. The result's `end` is the exit code or signal.
   const release = (...flags: string[]) => run('--suite', 'release', 'drill', ...flags)
@@ -29,7 +30,7 @@ t.test('a killed run continues, and --fresh starts again', { timeout }, async (t
   t.match(await run('--suite', 'release', 'drill/simulated', '--fresh'), { end: 1, output: /\n1 passed, 1 failed\n$/ })
 })
 
-t.test('only a complete pass is cached, and a partly written result is ignored', async (t) => {
+t.test('only a complete pass is cached, and a partly written result is ignored', needsPrograms('git'), async (t) => {
   const { dir, write } = createProject(t)
   const results = new Results(dir)
   const outcomes = { passed: pass, failed: { ...pass, failed: 1 }, skipped: { ...pass, skipped: 1 } }
@@ -54,7 +55,7 @@ t.test('only a complete pass is cached, and a partly written result is ignored',
   t.equal(results.passedIn('late'), undefined)
 })
 
-t.test('any change of a source changes the hash, whether git tracks it or not', async (t) => {
+t.test('any change of a source changes the hash, whether git tracks it or not', needsPrograms('git'), async (t) => {
   const { dir, write, git } = createProject(t)
   const hashes = new Set([hashSources(dir)])
   const hasChanged = () => hashes.size < hashes.add(hashSources(dir)).size

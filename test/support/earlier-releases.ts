@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { needsPrograms } from './programs.js'
 
 const commits = {
   '0.1.0': 'c3435eb7b4cd6b514f3c4d6dda3ad89485337240',
@@ -27,7 +28,9 @@ const cache = join(root, '.releases')
  * A build blocks for up to a minute, so call this before a file's first test.
  */
 export function lacksRelease(release: EarlierRelease): string | false {
-  if (findArchive(release) !== undefined) return false
+  const isBuilt = findArchive(release) !== undefined
+  const { skip } = isBuilt ? needsPrograms('tar') : needsPrograms('tar', 'git')
+  if (skip || isBuilt) return skip
   if (spawnSync('git', ['cat-file', '-e', commits[release]], { cwd: root }).status !== 0)
     return `release ${release} is not in this clone's git history; run \`git fetch --unshallow\``
   build(release)

@@ -11,8 +11,9 @@ import t from 'tap'
 import { openContext } from '../../../lib/features/images/index.js'
 import { ContextFile } from '../../../lib/runtime/drivers/docker/build/context-file.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
+import { needsPrograms } from '../../support/programs.js'
 
-t.test('tar reads the context, without what .dockerignore excludes', async (t) => {
+t.test('tar reads the context, without what .dockerignore excludes', needsPrograms('tar'), async (t) => {
   const long = 'n'.repeat(150)
   const context = t.testdir({
     Dockerfile: 'ARG BASE=unused\nFROM $BASE AS a\nFROM a\nCOPY --from=tools.test/x /x /x\nCOPY --from=0 /y /y',
@@ -59,7 +60,7 @@ t.test('the building node reads any name and content back, and refuses a damaged
   await t.resolves(fc.assert(property, { seed: 1, numRuns: 200 }))
 })
 
-t.test("a peer's keys and data stay out of the context, wherever its directory is", async (t) => {
+t.test("a peer's keys and data stay out of the context, wherever its directory is", needsPrograms('tar'), async (t) => {
   const own = { 'identity.json': '', 'keys.json': '', 'control.json': '', raft: '' }
   const context = t.testdir({
     Dockerfile: 'FROM a',

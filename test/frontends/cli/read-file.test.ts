@@ -8,9 +8,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { exitCodes } from '../../../lib/frontends/cli/exit-codes.js'
+import { needsPrograms } from '../../support/programs.js'
 import { fakeDeps, run } from './fake-deps.js'
 
-const noPipes = process.platform === 'win32' && 'no named pipes here'
+const noPipes = process.platform === 'win32' ? 'no named pipes here' : needsPrograms('mkfifo').skip
 const cli = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
 
 /** A directory with a named pipe in it. */

@@ -8,6 +8,7 @@ import { spawnSync } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { Json } from '../../support/kube.js'
+import { needsPrograms } from '../../support/programs.js'
 import { fakeService, meta } from '../cli/fake-cluster.js'
 import { fakeDeps } from '../cli/fake-deps.js'
 import { exportIn } from './support.js'
@@ -44,16 +45,24 @@ t.test('a command that holds a secret is refused', async (t) => {
   t.match(await exportIn(dirOf(t, stack)), { code: 1, yaml: /^$/, output: /a command of s_a holds the value of a secret/ })
 })
 
-t.test('the printed kubectl commands quote unusual paths, and fail if a variable is unset', async (t) => {
-  const file = `a,b="c'`
-  const secrets = { odd: { file }, token: { environment: 'TOKEN' } }
-  const cwd = dirOf(t, { services: { a: { image, secrets: ['odd', 'token'] } }, secrets }, { [file]: 'value', '.env': 'TOKEN=x' })
-  const [odd, token] = (await exportIn(cwd)).output.match(/kubectl create.*/g) ?? []
-  const run = (line = '') =>
-    spawnSync('sh', ['-c', `unset TOKEN; kubectl() { cat "\${5##*=}"; }; ${line}`], { cwd, encoding: 'utf8' })
-  t.equal(run(odd).stdout, 'value')
-  t.match(run(token).stderr, 'TOKEN')
-})
+t.test(
+  'the printed kubectl commands quote unusual paths, and fail if a variable is unset',
+  needsPrograms('sh', 'cat'),
+  async (t) => {
+    const file = `a,b="c'`
+    const secrets = { odd: { file }, token: { environment: 'TOKEN' } }
+    const cwd = dirOf(
+      t,
+      { services: { a: { image, secrets: ['odd', 'token'] } }, secrets },
+      { [file]: 'value', '.env': 'TOKEN=x' },
+    )
+    const [odd, token] = (await exportIn(cwd)).output.match(/kubectl create.*/g) ?? []
+    const run = (line = '') =>
+      spawnSync('sh', ['-c', `unset TOKEN; kubectl() { cat "\${5##*=}"; }; ${line}`], { cwd, encoding: 'utf8' })
+    t.equal(run(odd).stdout, 'value')
+    t.match(run(token).stderr, 'TOKEN')
+  },
+)
 
 t.test('a changed job has another name', async (t) => {
   const stack = { services: { migrate: { image: 'a:$V', deploy: { mode: 'replicated-job' } } } }

@@ -11,6 +11,7 @@ import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { archiveEnd, headerOf } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
+import { needsPrograms } from '../../support/programs.js'
 import { archiveOf, importArchive, mirrorPass, readTree } from './trees.js'
 
 const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-', '-C', dir, ...names])
@@ -18,7 +19,7 @@ const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-'
 const read = (...chunks: Buffer[]) => RemoteIndex.of(changesOfTar(chunks, new RemoteIndex(), { allowsOutsideLinks: false }))
 const top = { holds: 'files', mode: 0o710, uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 } as const
 
-t.test('an export is a plain tar, and is refused after any damage', async (t) => {
+t.test('an export is a plain tar, and is refused after any damage', needsPrograms('tar'), async (t) => {
   const archive = await archiveOf(t.testdir({ a: 'a'.repeat(3_000), b: 'b'.repeat(3_000) }))
   t.equal(execFileSync('tar', ['-tf', '-'], { input: archive }).toString(), './\n./a\n./b\n')
   const random = seededRandom(1)
@@ -37,13 +38,13 @@ t.test('zeros in the place of a header do not end an archive that has no checksu
   await t.rejects(read(file('a'), Buffer.alloc(4_096), file('c'), archiveEnd), /goes on after an empty block at byte 512/)
 })
 
-t.test('an archive without files is refused unless the destination is empty too', async (t) => {
+t.test('an archive without files is refused unless the destination is empty too', needsPrograms('tar'), async (t) => {
   const dir = t.testdir({ empty: {} })
   await t.rejects(importArchive(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top }), /the archive is empty/)
   await t.resolves(importArchive(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top: { ...top, holds: 'nothing' } }))
 })
 
-t.test("an archive without a top directory keeps the destination's owner and mode", async (t) => {
+t.test("an archive without a top directory keeps the destination's owner and mode", needsPrograms('tar'), async (t) => {
   const dir = t.testdir({ from: { a: '' } })
   await importArchive(`${dir}/to`, tar(`${dir}/from`, 'a'), { isSent: false, top })
   t.match(readTree(`${dir}/to`)[0], { mode: 0o710, uid: top.uid })
@@ -94,7 +95,7 @@ t.test("an archive's ACLs cause a warning, and their mask does not become the gr
   }
 })
 
-t.test('an import cannot complete an upload that a later import has taken over', async (t) => {
+t.test('an import cannot complete an upload that a later import has taken over', needsPrograms('tar'), async (t) => {
   const dir = t.testdir({ from: { a: '1' } })
   const receiver = new MirrorReceiver([`${dir}/to`])
   // Each import begins by listing the receiver's files, which makes it the current one.

@@ -7,6 +7,7 @@ import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
 import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
+import { needsPrograms } from '../../support/programs.js'
 import { importArchive, readTree } from './trees.js'
 
 const long = 'x'.repeat(3 * mirrorBlockBytes)
@@ -27,21 +28,25 @@ async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
   const pieces: Buffer[] = []
   for await (const change of tarOf(changes(), new Uint8Array())) if (change.type === 'data') pieces.push(change.bytes)
   await importArchive(`${dir}/to`, Buffer.concat(pieces))
-  execFileSync('tar', ['-xC', `${dir}/tar`], { input: Buffer.concat(pieces) })
+  execFileSync('tar', ['-xf', '-', '-C', `${dir}/tar`], { input: Buffer.concat(pieces) })
   t.strictSame(filesIn(`${dir}/tar`), filesIn(`${dir}/to`), 'tar and an import agree')
   return filesIn(`${dir}/to`)
 }
 
-t.test('a file that is removed, replaced or truncated during an export is never restored as zeros', async (t) => {
-  t.strictSame(await exportedDuring(t, (a) => fs.rmSync(a)), { a: long, b: 'b' })
-  t.strictSame(await exportedDuring(t, (a, b) => fs.renameSync(b, a)), { a: long })
-  t.strictSame(await exportedDuring(t, (a) => fs.writeFileSync(a, 'short')), { a: 'short', b: 'b' })
-  t.strictSame(await exportedDuring(t, (a) => fs.truncateSync(a)), { a: '', b: 'b' })
-  await t.rejects(
-    exportedDuring(t, (a) => fs.truncateSync(a, fs.statSync(a).size - 1)),
-    /was truncated each time/,
-  )
-})
+t.test(
+  'a file that is removed, replaced or truncated during an export is never restored as zeros',
+  needsPrograms('tar'),
+  async (t) => {
+    t.strictSame(await exportedDuring(t, (a) => fs.rmSync(a)), { a: long, b: 'b' })
+    t.strictSame(await exportedDuring(t, (a, b) => fs.renameSync(b, a)), { a: long })
+    t.strictSame(await exportedDuring(t, (a) => fs.writeFileSync(a, 'short')), { a: 'short', b: 'b' })
+    t.strictSame(await exportedDuring(t, (a) => fs.truncateSync(a)), { a: '', b: 'b' })
+    await t.rejects(
+      exportedDuring(t, (a) => fs.truncateSync(a, fs.statSync(a).size - 1)),
+      /was truncated each time/,
+    )
+  },
+)
 
 t.test('a file that vanishes before it is opened is left out, and its hard link gets the content', async (t) => {
   const dir = t.testdir({ a: 'rows' })

@@ -3,7 +3,7 @@
  * the differences, and `MirrorReceiver` writes them. A pass is one such transfer. In entry paths, `0` is the first root
  * directory.
  */
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -16,6 +16,7 @@ import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
 import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
+import { needsGnu } from '../../support/programs.js'
 import { archiveOf, importArchive, mirrorPass, readTree } from './trees.js'
 
 t.test('after any edits, a pass makes the trees equal, and so does an archive', async (t) => {
@@ -81,9 +82,7 @@ t.test('files shrink before others grow, and a file that grows again meanwhile a
   t.strictSame(readTree(`${dir}/to`), readTree(`${dir}/from`))
 })
 
-const hasGnuTar = String(spawnSync('tar', ['--version']).stdout).includes('GNU tar')
-
-t.test("tar's sparse files keep their holes", { skip: !hasGnuTar && 'needs GNU tar' }, async (t) => {
+t.test("tar's sparse files keep their holes", needsGnu('tar'), async (t) => {
   const dir = t.testdir({ from: {} })
   const fd = fs.openSync(`${dir}/from/f`, 'w')
   for (let at = 1; at < 9; at++) fs.writeSync(fd, 'data', at * 1_000_000)

@@ -4,8 +4,9 @@ import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
+import { needsPrograms } from '../../../support/programs.js'
 
-const noPipes = process.platform === 'win32' && 'no named pipes here'
+const noPipes = process.platform === 'win32' ? 'no named pipes here' : needsPrograms('mkfifo').skip
 
 t.test('reads the file and the .env beside it; the given environment wins', async (t) => {
   const dir = t.testdir({

@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { execBackup } from '../../../../lib/runtime/drivers/docker/backup-exec.js'
+import { needsPrograms } from '../../../support/programs.js'
 
 /**
  * Runs a fake dump whose output arrives in chunks, and returns what `execBackup` passes on. The end marker is byte 1 followed by
@@ -29,7 +30,7 @@ t.test('the end marker is removed wherever the output is split', async (t) => {
   for (const chunkBytes of [1, 7, 10, 45, 100]) t.equal(await outputOf(chunkBytes), 'the \x01dump')
 })
 
-t.test('a failure inside a pipeline fails the script, and any shell still runs it', async (t) => {
+t.test('a failure inside a pipeline fails the script, and any shell still runs it', needsPrograms('bash'), async (t) => {
   const exec: Parameters<typeof execBackup>[0] = async ([program = '', ...args], { env, onOutput }) => {
     if (env === undefined) return 0
     const { stdout, status } = spawnSync(program, args, { env: { ...process.env, ...env } })

@@ -28,21 +28,25 @@ const spawnsDetachedChild = [
 ]
 
 for (const signal of ['SIGKILL', 'SIGTERM', 'SIGSEGV'] as const) {
-  t.test(`nothing a task started outlives a peer that ${signal} ends`, { skip: process.platform !== 'linux' }, async (t) => {
-    const peer = await startHost(t, { commands: [spawnsChild, ignoresSignals, spawnsDetachedChild, spawnsChild] })
-    t.equal(peer.pids.length, 7)
-    t.ok(peer.pids.every(isRunning), 'all run')
-    const guardian = guardianOf(peer.pid)
-    t.ok(guardian !== undefined && isRunning(guardian), 'so does the guardian')
-    process.kill(peer.pid, signal)
-    await peer.ended
-    await allGone(t, [...peer.pids, requirePid(guardian)])
-  })
+  t.test(
+    `nothing a task started outlives a peer that ${signal} ends`,
+    { skip: process.platform !== 'linux' && 'needs Linux' },
+    async (t) => {
+      const peer = await startHost(t, { commands: [spawnsChild, ignoresSignals, spawnsDetachedChild, spawnsChild] })
+      t.equal(peer.pids.length, 7)
+      t.ok(peer.pids.every(isRunning), 'all run')
+      const guardian = guardianOf(peer.pid)
+      t.ok(guardian !== undefined && isRunning(guardian), 'so does the guardian')
+      process.kill(peer.pid, signal)
+      await peer.ended
+      await allGone(t, [...peer.pids, requirePid(guardian)])
+    },
+  )
 }
 
 t.test(
   'a signal to the group of the peer, as from Ctrl-C, reaches neither tasks nor guardian',
-  { skip: process.platform !== 'linux' },
+  { skip: process.platform !== 'linux' && 'needs Linux' },
   async (t) => {
     const peer = await startHost(t, { commands: [spawnsChild] })
     const guardian = requirePid(guardianOf(peer.pid))
@@ -60,21 +64,25 @@ t.test(
   },
 )
 
-t.test('a guardian that is killed is replaced by one that knows the tasks', { skip: process.platform !== 'linux' }, async (t) => {
-  const peer = await startHost(t, { commands: [spawnsChild] })
-  const first = requirePid(guardianOf(peer.pid))
-  process.kill(first, 'SIGKILL')
-  await until(() => ![undefined, first].includes(guardianOf(peer.pid)))
-  const second = requirePid(guardianOf(peer.pid))
-  process.kill(peer.pid, 'SIGKILL')
-  await peer.ended
-  await allGone(t, [...peer.pids, first, second])
-})
+t.test(
+  'a guardian that is killed is replaced by one that knows the tasks',
+  { skip: process.platform !== 'linux' && 'needs Linux' },
+  async (t) => {
+    const peer = await startHost(t, { commands: [spawnsChild] })
+    const first = requirePid(guardianOf(peer.pid))
+    process.kill(first, 'SIGKILL')
+    await until(() => ![undefined, first].includes(guardianOf(peer.pid)))
+    const second = requirePid(guardianOf(peer.pid))
+    process.kill(peer.pid, 'SIGKILL')
+    await peer.ended
+    await allGone(t, [...peer.pids, first, second])
+  },
+)
 
 for (const moved of ['left where it was', 'moved', 'copied'] as const) {
   t.test(
     `when peer and guardian are killed at once, the next start on the directory, ${moved}, kills what is left`,
-    { skip: process.platform !== 'linux' },
+    { skip: process.platform !== 'linux' && 'needs Linux' },
     async (t) => {
       const dir = join(t.testdir(), 'tasks')
       const peer = await startHost(t, { dir, commands: [spawnsChild, spawnsDetachedChild] })
@@ -99,7 +107,7 @@ for (const moved of ['left where it was', 'moved', 'copied'] as const) {
 
 t.test(
   'a start on a copy of the directory of a running peer leaves its tasks and their secrets alone',
-  { skip: process.platform !== 'linux' },
+  { skip: process.platform !== 'linux' && 'needs Linux' },
   async (t) => {
     const dir = join(t.testdir(), 'tasks')
     const printPid = ['sh', '-c', 'echo $$; exec sleep 1000']
@@ -128,7 +136,7 @@ t.test(
 
 t.test(
   'the mark finds a process that was never registered with the guardian',
-  { skip: process.platform !== 'linux' },
+  { skip: process.platform !== 'linux' && 'needs Linux' },
   async (t) => {
     const guardian = new Guardian('mark-of-this-test')
     guardian.ensure()

@@ -139,15 +139,21 @@ t.test('when the first process ends, the rest of its group is killed', async (t)
   t.notOk(isRunning(Number((await logTexts(unit))[0])))
 })
 
-t.test('a process that left the group is killed with its task', { skip: process.platform !== 'linux' }, async (t) => {
-  const runAway =
-    'const away = require("child_process").spawn("sleep", ["1000"], { detached: true, stdio: ["ignore", "inherit", "inherit"] }); away.unref()'
-  const { unit } = await startTask(t, { command: [node, '-e', `${runAway}; console.log(away.pid); setInterval(() => {}, 1000)`] })
-  const escaped = Number((await waitForLine(unit, '')).text)
-  t.ok(isRunning(escaped), 'it runs in a session of its own')
-  await unit.stop(60_000)
-  t.notOk(isRunning(escaped))
-})
+t.test(
+  'a process that left the group is killed with its task',
+  { skip: process.platform !== 'linux' && 'needs Linux' },
+  async (t) => {
+    const runAway =
+      'const away = require("child_process").spawn("sleep", ["1000"], { detached: true, stdio: ["ignore", "inherit", "inherit"] }); away.unref()'
+    const { unit } = await startTask(t, {
+      command: [node, '-e', `${runAway}; console.log(away.pid); setInterval(() => {}, 1000)`],
+    })
+    const escaped = Number((await waitForLine(unit, '')).text)
+    t.ok(isRunning(escaped), 'it runs in a session of its own')
+    await unit.stop(60_000)
+    t.notOk(isRunning(escaped))
+  },
+)
 
 t.test('remove deletes the files of a task', async (t) => {
   const dir = t.testdir()
@@ -302,7 +308,7 @@ t.test('a script whose interpreter is missing fails in start, not in prepare', a
   t.equal((await unit.wait()).code, 127)
 })
 
-const onLinux = { skip: process.platform !== 'linux' }
+const onLinux = { skip: process.platform !== 'linux' && 'needs Linux' }
 
 t.test('a variable or argument that is too long is refused by name, with the limit', onLinux, async (t) => {
   const driver = processDriver()
