@@ -339,6 +339,7 @@ export const solitary = [
   'cluster/app-deploys/processes',
   'drill/drill',
   'system/one-kubernetes',
+  'system/platforms/debian-13',
   'system/routed/patroni',
   // An upgrade refuses to stop a manager while the disks of the others are slow.
   'system/server-upgrade/from-last-release',
