@@ -46,7 +46,9 @@ for (const [loader, copies, flags] of [
 
 t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }, async (t) => {
   const flags = ['--dry-run', '--json', '--ignore-scripts', '--offline', '--no-update-notifier']
-  const [{ unpackedSize }] = JSON.parse(execFileSync('npm', ['pack', ...flags], { cwd: root, encoding: 'utf8' }))
+  const report = JSON.parse(execFileSync('npm', ['pack', ...flags], { cwd: root, encoding: 'utf8' }))
+  // npm 12 reports packages by name, and earlier versions in an array.
+  const [{ unpackedSize }] = Array.isArray(report) ? report : [report.skein]
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
   const dependencies = Object.keys(packages).filter((path) => path !== '' && !packages[path].dev)
   const paths = dependencies.flatMap((path) =>
