@@ -31,7 +31,8 @@ build() {
   cp -r "$(dirname "$(realpath "$(command -v npm)")")/.." "$root/usr/local/lib/node_modules/npm"
   ln -s ../lib/node_modules/npm/bin/npm-cli.js "$root/usr/local/bin/npm"
   ln -s ../lib/node_modules/npm/bin/npx-cli.js "$root/usr/local/bin/npx"
-  npm_settings >"$root/usr/local/etc/npmrc"
+  # `npm install --prefix .` would not read the global settings.
+  npm_settings >"$root/home/user/.npmrc"
 }
 
 # npm reaches this machine's registry in the same way, and nothing else.
