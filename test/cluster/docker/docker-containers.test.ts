@@ -45,8 +45,12 @@ async function attach(container: string, spec: object): Promise<{ readonly id: s
   return { id: body.Id, socket }
 }
 
-const web = await run('web', 'echo one; echo two; echo oops >&2; exec sleep 1000', 2)
-await eventually('both have written', async () => (await read('GET /services/web/logs?stdout=1&stderr=1')).length === 6)
+// Without Docker's definition, `startApi` has reported a skip. Tap would then end the file during a top-level `await`.
+let web: string
+t.before(async () => {
+  web = await run('web', 'echo one; echo two; echo oops >&2; exec sleep 1000', 2)
+  await eventually('both have written', async () => (await read('GET /services/web/logs?stdout=1&stderr=1')).length === 6)
+})
 t.jobs = 8
 
 t.test('a process task supports container inspect and stats, and the task reports its container id', async (t) => {
