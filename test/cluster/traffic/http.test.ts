@@ -163,7 +163,8 @@ t.test('why names the first broken step', async (t) => {
   await t.rejects(a.why('ftp://web.test'), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.match(await firstBrokenStep('http://web.test:81'), { step: 'listening node', text: `on port ${httpPort}` })
   t.match(await firstBrokenStep(http('none.test')), { step: 'route' })
-  const deaf = { name: 'deaf', task: { command: ['sleep', '600'] }, update: { progressDeadlineMs: 1_000 } }
+  const task = { command: [process.execPath, '-e', 'setTimeout(() => {}, 600_000)'] }
+  const deaf = { name: 'deaf', task, update: { progressDeadlineMs: 1_000 } }
   await deploy(a, { ...deaf, mode: { replicas: 0 }, routes: [{ host: 'deaf.test' }] })
   t.match(await firstBrokenStep(http('deaf.test')), { step: 'healthy task' })
   await a.services.scale('deaf', 1)
@@ -171,7 +172,6 @@ t.test('why names the first broken step', async (t) => {
   t.match(await firstBrokenStep(http('deaf.test')), { step: 'port', text: /nobody listens.*\$PORT/ })
   t.equal((await get(far, http('deaf.test'))).status, 503)
   await a.services.remove('deaf')
-  const task = { command: ['sleep', '600'] }
   await a.services.create({ name: 'late', task, dependsOn: [{ service: 'absent' }], routes: [{ host: 'late.test' }] })
   t.match(await firstBrokenStep(http('late.test')), { step: 'healthy task', text: /absent/ }, 'scaling would not help')
   await a.services.remove('late')
