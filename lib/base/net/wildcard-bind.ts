@@ -3,7 +3,7 @@
  * that program keeps getting the traffic for its address. A development server on 127.0.0.1 is the usual case.
  * @see https://github.com/nodejs/node/issues/26274
  */
-import { connect } from 'node:net'
+import { connect, createServer } from 'node:net'
 
 /** The loopback addresses that each wildcard covers. Without a host, Node listens on `::`, which includes IPv4. */
 const loopbacksOf = new Map([
@@ -16,16 +16,30 @@ const loopbacksOf = new Map([
 const connectTimeoutMs = 1_000
 
 /**
- * Call this before listening on a TCP port. Outside Linux, it rejects with `EADDRINUSE` if `host` is a wildcard and a program
- * accepts connections at the port on loopback. It connects, because macOS lets only root bind one address at a port below 1024.
+ * Call this before listening on a TCP port. Outside Linux, it rejects with `EADDRINUSE` if `host` is a wildcard and a program has
+ * the port on loopback. It tests that by binding, because a taken port is retried, and its owner would count each connection.
  */
 export async function checkWildcardBind(port: number, host = '::'): Promise<void> {
-  if (process.platform === 'linux' || port === 0) return
-  for (const address of loopbacksOf.get(host) ?? []) {
-    if (!(await isListening(port, address))) continue
+  const loopbacks = loopbacksOf.get(host)
+  if (process.platform === 'linux' || port === 0 || loopbacks === undefined) return
+  // The real bind will report this failure. A bind on loopback would take connections away from the wildcard's owner.
+  if ((await bindErrorOf(port, host)) !== undefined) return
+  for (const address of loopbacks) {
+    const code = await bindErrorOf(port, address)
+    // macOS lets only root bind one address at a port below 1024.
+    if (code !== 'EADDRINUSE' && !(code === 'EACCES' && (await isListening(port, address)))) continue
     const error = new Error(`listen EADDRINUSE: address already in use ${address}:${port}`)
     throw Object.assign(error, { code: 'EADDRINUSE', syscall: 'listen', address, port })
   }
+}
+
+/** Binds the port and releases it. Resolves to the error's code, or to undefined if the bind succeeds. */
+function bindErrorOf(port: number, host: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const server = createServer((socket) => socket.destroy())
+    server.on('error', ({ code = 'UNKNOWN' }: NodeJS.ErrnoException) => resolve(code))
+    server.listen({ port, host, exclusive: true }, () => server.close(() => resolve(undefined)))
+  })
 }
 
 /** An error or a timeout proves nothing, and leaves the decision to the bind. */

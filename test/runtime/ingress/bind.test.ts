@@ -20,13 +20,20 @@ import { aTask } from '../agent/fakes.js'
 
 const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'))
 
-/** Until the test ends, the platform is macOS, and listening on all addresses always succeeds. */
-function imitateMac(t: Test): void {
+/**
+ * Until the test ends, the platform is macOS, and listening on all addresses always succeeds.
+ * @param privilegedPort A port that only root may bind on one address, as are those below 1024.
+ */
+function imitateMac(t: Test, privilegedPort?: number): void {
   t.intercept(process, 'platform', { value: 'darwin' })
   const { listen } = Server.prototype
   t.capture(Server.prototype, 'listen', function (this: Server, at: ListenOptions | number, ...rest: unknown[]) {
     const { port, host = '::' } = typeof at === 'number' ? { port: at, host: rest.shift() } : at
     const isWildcard = port !== undefined && (host === '::' || host === '0.0.0.0')
+    if (!isWildcard && port !== undefined && port === privilegedPort) {
+      process.nextTick(() => this.emit('error', Object.assign(new Error('listen EACCES'), { code: 'EACCES' })))
+      return this
+    }
     return Reflect.apply(listen, this, [isWildcard ? { port: 0, host: '127.0.0.1' } : at, ...rest])
   })
 }
@@ -53,6 +60,26 @@ t.test('a published port is in use if another program has it on 127.0.0.1, until
   }
   await once(server.close(), 'close')
   await t.resolves(bindTcp(claim).then((bound) => void bound.close()))
+})
+
+t.test('the program that has the port sees no connection, however often the bind is retried', async (t) => {
+  const [onLoopback, onWildcard] = [await otherProgram(t), await otherProgram(t, '0.0.0.0')]
+  const connections = t.capture(Socket.prototype, 'connect', Socket.prototype.connect)
+  await t.test('on all addresses', async (t) => {
+    t.intercept(process, 'platform', { value: 'darwin' })
+    await t.rejects(bindTcp({ port: onWildcard.port, protocol: 'tcp', address: '0.0.0.0' }), { code: 'EADDRINUSE' })
+  })
+  imitateMac(t)
+  await t.rejects(bindTcp({ port: onLoopback.port, protocol: 'tcp' }), { code: 'EADDRINUSE' })
+  t.equal(connections().length, 0)
+})
+
+t.test('a port that only root may bind on loopback is in use only while a program listens there', async (t) => {
+  const { server, port } = await otherProgram(t)
+  imitateMac(t, port)
+  await t.rejects(bindTcp({ port, protocol: 'tcp' }), { code: 'EADDRINUSE' })
+  await once(server.close(), 'close')
+  await t.resolves(bindTcp({ port, protocol: 'tcp' }).then((bound) => void bound.close()))
 })
 
 t.test('a program on ::1 blocks only the binds that include IPv6', { skip: !hasIPv6 && 'needs IPv6' }, async (t) => {
@@ -99,9 +126,9 @@ t.test("a socket that is inherited from the previous proxy is not mistaken for a
   bound.close()
 })
 
-t.test('no connection is made on Linux, for one address, or for port 0', async (t) => {
+t.test('there is no extra bind on Linux, for one address, or for port 0', async (t) => {
   const port = await freePort()
-  const connections = t.capture(Socket.prototype, 'connect', Socket.prototype.connect)
+  const binds = t.capture(Server.prototype, 'listen', Server.prototype.listen)
   const platform = { value: 'linux' }
   t.intercept(process, 'platform', { get: () => platform.value })
   const bindOnce = async (claim: { port: number; address?: string }) =>
@@ -110,5 +137,5 @@ t.test('no connection is made on Linux, for one address, or for port 0', async (
   platform.value = 'darwin'
   await bindOnce({ port, address: '127.0.0.1' })
   await bindOnce({ port: 0 })
-  t.equal(connections().length, 0)
+  t.equal(binds().length, 3)
 })
