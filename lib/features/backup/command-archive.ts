@@ -76,7 +76,7 @@ export async function* storedArchive(
     yield* changesOfTar(
       output,
       { key: '', enter, block: (at, bytes) => [{ type: 'data', at, bytes }], end: () => [] },
-      { allowsOutsideLinks: true, destination: { isSent: false, top }, onWarning },
+      { allowsOutsideLinks: true, destination: { isSent: false, top }, isBackup: true, onWarning },
     )
   }
   // The backup's encryption authenticates every byte, so a checksum would only cost the leader CPU time.

@@ -41,7 +41,7 @@ export async function restoreFiles(
   if (first === undefined) return { node, isWritten: false }
   // Symlinks that point outside are allowed, because they came from the node itself. With an empty index, nothing on the node is
   // removed.
-  const rules = { allowsOutsideLinks: true, destination: { isSent: false, mayBeFile: true } }
+  const rules = { isBackup: true, allowsOutsideLinks: true, destination: { isSent: false, mayBeFile: true } }
   const changes = changesOfTar(run.files(files, signal), new RemoteIndex(), rules)
   let offset = first
   for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {

@@ -37,7 +37,7 @@ export async function* markAppleDoubles(items: AsyncIterable<ArchiveItem>): Asyn
 export function appleDoubleWarning(paths: readonly string[], count: number): string | undefined {
   if (count === 0) return undefined
   const named = paths.slice(0, namedMax).map(displayPath).join(', ') + (count > namedMax ? ` and ${count - namedMax} more` : '')
-  return `the archive has macOS metadata files (${named}); to keep them out of the volume, create it with COPYFILE_DISABLE=1 tar`
+  return `the archive has macOS metadata files (${named}); if you created it on a Mac, use COPYFILE_DISABLE=1 tar to leave them out`
 }
 
 interface HeldItem {
@@ -49,8 +49,10 @@ function marked({ item, content }: HeldItem, nextPath: string | undefined): Arch
   const { path } = item.entry
   const subject = posix.join(posix.dirname(path), posix.basename(path).slice('._'.length))
   const hasMagic = content.subarray(0, magic.length).equals(magic)
-  // One sign is enough for `._.`, the entry of the top directory. No file of a directory is archived before the directory.
-  const isAppleDouble = path === '0/._.' ? hasMagic || nextPath === subject : hasMagic && nextPath === subject
+  // `._.` describes the top directory. Its place alone shows that, because no file is archived before its directory. At the end
+  // of an archive, its content does.
+  const isAppleDouble =
+    path === '0/._.' ? nextPath === subject || (hasMagic && nextPath === undefined) : hasMagic && nextPath === subject
   return { ...item, read: { ...item.read, content: chunksOf(content) }, ...(isAppleDouble && { describes: subject }) }
 }
 

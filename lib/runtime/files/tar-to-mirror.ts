@@ -33,6 +33,8 @@ interface ImportRules {
    * the owner and mode of the existing data, and whether it is empty.
    */
   readonly destination?: ImportDestination
+  /** The archive is a backup's, so macOS's metadata files in it are data like any other. */
+  readonly isBackup?: boolean
   readonly onWarning?: ((text: string) => void) | undefined
 }
 
@@ -43,7 +45,7 @@ const impliedDirectory = { mode: 0o755, uid: 0, gid: 0 }
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   remote: Pick<RemoteIndex, 'key' | 'enter' | 'block'> & { end(totalBytes: number): Iterable<MirrorChange> },
-  { allowsOutsideLinks, destination = { isSent: false }, onWarning }: ImportRules,
+  { allowsOutsideLinks, destination = { isSent: false }, isBackup, onWarning }: ImportRules,
 ): AsyncGenerator<MirrorChange> {
   const mountedPath = seenPathOf(destination)
   const directories = new Set<string>()
@@ -72,11 +74,13 @@ export async function* changesOfTar(
       isFirst = false
     }
   }
-  for await (const { entry, read, describes } of adaptLayout(items(), destination)) {
+  for await (const { entry, read, describes } of adaptLayout(isBackup ? itemsOf(archive) : items(), destination)) {
     const { path, type, link } = entry
     // An entry with a `mask` has an ACL or extended attributes, which are not imported. The warning names the first few.
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
-    hasFiles ||= describes !== '0' && isAtOrBelow(path, mountedPath) && (path !== mountedPath || type === 'file')
+    // A folder that looks empty in Finder can still hold its view settings.
+    const isMetadata = !isBackup && (describes !== undefined || path === `${mountedPath}/.DS_Store`)
+    hasFiles ||= !isMetadata && isAtOrBelow(path, mountedPath) && (path !== mountedPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && ((path === '0' && !destination.mayBeFile) || directories.has(path)))
       throw new PermanentMirrorError(`${displayPath(path)} is both a directory and a ${type}`)

@@ -45,7 +45,7 @@ t.test('AppleDouble entries cause one warning that names the fix', async (t) => 
 })
 
 t.test("a Mac's archive of an empty directory does not wipe a volume", async (t) => {
-  for (const names of ['._.! ./', '._. ./', '._.!', './ ./._.!']) {
+  for (const names of ['._.! ./', '._. ./', '._.!', './ ./._.!', '._.! ./ ./._.DS_Store! ./.DS_Store']) {
     await t.rejects(imported(names), /the archive is empty/, names)
     await t.rejects(imported(names, { isSent: true, top }), /the archive is empty/, `${names}, into uploaded files`)
   }
@@ -63,6 +63,8 @@ t.test("a user's own files that begin with ._ are imported without a warning", a
 t.test('the export of a volume that holds AppleDouble files is imported whole', async (t) => {
   const { files } = await imported('./ ./._.! ./._a! ./a')
   t.strictSame(files, { '._.': appleDouble, '._a': appleDouble, a: 'text of ./a' })
+  const withFolder = await imported('./ ./._.! ./skein-content/ ./skein-content/x ./z')
+  t.strictSame(Object.keys(withFolder.files), ['._.', 'skein-content/x', 'z'], 'and is not taken for one of uploaded files')
 })
 
 t.test('an export of uploaded files that was packed again on a Mac keeps its layout', async (t) => {
@@ -74,13 +76,13 @@ t.test('an export of uploaded files that was packed again on a Mac keeps its lay
   await t.rejects(imported(`._.! ./ ${folder} ./._b! ./b`), /lies outside its skein-content/)
 })
 
-t.test("a backup command's archive is checked in the same way", async (t) => {
+t.test("a backup command's archive may hold only such files, and lists none as left out", async (t) => {
   const warnings: string[] = []
   const listener = { onWarning: (text: string) => warnings.push(text), onMarker: () => undefined }
   const store = async (names: string) => {
     for await (const _ of storedArchive(Readable.from(archiveWith(names)), [{ ...top, path: '' }], 0, listener));
   }
-  await t.rejects(store('._.! ./'), /the archive is empty/)
-  await store('._.! ./ ./._a! ./a')
-  t.match(warnings, [/COPYFILE_DISABLE=1/])
+  await t.resolves(store('./ ./._.!'))
+  await t.resolves(store('./ ./._.! ./._a! ./a'))
+  t.strictSame(warnings, [])
 })
