@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # A minimal Debian 13 for test/system/platforms/debian-13.test.ts. Run it as root on Debian.
-#   debian-13.sh mirror              prints the Debian mirror of this machine's apt sources
 #   debian-13.sh build DIR           builds the system in DIR, with mmdebstrap and this machine's npm
 #   debian-13.sh offline DIR SCRIPT  runs SCRIPT in a login shell of the system's user, on a network that has only loopback
 #   debian-13.sh online DIR SCRIPT   the same on this machine's network, for npm's installs
@@ -8,20 +7,12 @@
 # Each command has its own mount and PID namespaces, so no mount or process outlives it.
 set -euo pipefail
 action=${1:-}
-case $action in mirror | build | offline | online) ;; *) sed -n '2,/^set /s/^# //p' "$0" >&2; exit 2 ;; esac
+case $action in build | offline | online) ;; *) sed -n '2,/^set /s/^# //p' "$0" >&2; exit 2 ;; esac
 isolated=(unshare --mount --pid --fork --kill-child)
-
-mirror() {
-  # shellcheck disable=SC2016 # apt expands these names
-  apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' |
-    awk -v suite="$(. /etc/os-release && echo "$VERSION_CODENAME")" '
-      $1 == suite && $2 ~ /debian\/?$/ && !found++ { print $2 }
-      END { if (!found) { print "the apt sources of this machine name no mirror of Debian" > "/dev/stderr"; exit 1 } }'
-}
 
 build() {
   local source
-  source="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(mirror) trixie main"
+  source="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $("$(dirname "$0")/debian-mirror.sh") trixie main"
   # Node 26 needs libatomic1.
   "${isolated[@]}" --mount-proc mmdebstrap --mode=root --variant=minbase --include=openssl,libatomic1 \
     --dpkgopt=force-unsafe-io trixie "$root" "$source"
@@ -65,9 +56,9 @@ mkdir dev/shm dev/pts; mount -t tmpfs shm dev/shm
 mount -t devpts -o newinstance,ptmxmode=666 pts dev/pts; ln -s pts/ptmx dev/ptmx
 chroot . su --login --command "$2" user || exit'
 
-[ "$action" = mirror ] || root=$(realpath -m "${2:?a directory}")
+root=$(realpath -m "${2:?a directory}")
 case $action in
 offline) exec "${isolated[@]}" --net bash -ec "ip link set lo up; $enter" - "$root" "${3:?a script}" ;;
 online) exec "${isolated[@]}" bash -ec "$enter" - "$root" "${3:?a script}" ;;
-*) "$action" ;;
+build) build ;;
 esac

@@ -3,6 +3,7 @@
 # Run it as root on Debian x64. It installs Wine and qemu-user; everything else stays in DIR.
 # The tests look in /usr/local/lib/skein-test-platforms, or where SKEIN_TEST_PLATFORMS points.
 set -euo pipefail
+scripts=$(dirname "$(realpath "$0")")
 dir=$(realpath -m "${1:?usage: install-platforms.sh DIR}")
 mkdir -p "$dir"
 work=$(mktemp -d -p "$dir")
@@ -24,10 +25,7 @@ if [ ! -d "$dir/wine" ]; then
 fi
 
 if [ ! -d "$dir/arm64" ]; then
-  # shellcheck disable=SC2016 # apt expands these names
-  mirror=$(apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' |
-    awk -v suite="$(. /etc/os-release && echo "$VERSION_CODENAME")" '$1 == suite && $2 ~ /debian\/?$/ && !found++ { print $2 }')
-  [ -n "$mirror" ] || { echo "the apt sources of this machine name no mirror of Debian" >&2; exit 1; }
+  mirror=$("$scripts/debian-mirror.sh")
   mkdir -p lists/partial cache/archives/partial parts arm64
   touch status
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >sources.list

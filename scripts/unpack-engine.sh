@@ -3,6 +3,7 @@
 # machine's runc. DIR/dockerd starts the engine with containerd's image store, which is the default from Docker 29 on.
 # The tests look in /usr/local/lib/skein-test-engine, or where `--engine` points. To get a newer engine, remove DIR first.
 set -euo pipefail
+scripts=$(dirname "$(realpath "$0")")
 dir=$(realpath -m "${1:?usage: unpack-engine.sh DIR}")
 # This file is written last. A directory without it is incomplete, and is unpacked again.
 if [ -f "$dir/versions" ]; then exec cat "$dir/versions"; fi
@@ -11,10 +12,7 @@ if [ -e "$dir/dockerd" ] && [ ! -f "$dir/daemon.json" ]; then
   exit 1
 fi
 
-# shellcheck disable=SC2016 # apt expands these names
-mirror=$(apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' |
-  awk -v suite="$(. /etc/os-release && echo "$VERSION_CODENAME")" '$1 == suite && $2 ~ /debian\/?$/ && !found++ { print $2 }')
-[ -n "$mirror" ] || { echo "the apt sources of this machine name no mirror of Debian" >&2; exit 1; }
+mirror=$("$scripts/debian-mirror.sh")
 
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT

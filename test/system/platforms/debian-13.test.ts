@@ -78,7 +78,10 @@ function blocker(): string | false {
   if (spawnSync('git', ['rev-parse', 'HEAD'], { cwd: root }).status !== 0) return 'needs a git checkout to clone'
   if (spawnSync('unshare', ['--mount', '--net', '--pid', '--fork', 'true']).status !== 0)
     return 'this machine allows no new namespaces'
-  return spawnSync(script, ['mirror']).status !== 0 && 'needs a Debian mirror in the apt sources; run apt-get update'
+  return (
+    spawnSync(join(root, 'scripts/debian-mirror.sh')).status !== 0 &&
+    'needs a Debian mirror in the apt sources; run apt-get update'
+  )
 }
 
 /** Resolves to the script's stdout and stderr. Rejects with them if it fails. */
