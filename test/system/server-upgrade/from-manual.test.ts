@@ -71,7 +71,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
     return { code, text: stderr + stdout }
   }
   const onAll = (script: string) => Promise.all(all.map((n) => servers.on(n, script)))
-  const versions = async () => (await onAll('basename "$(readlink /opt/skein/current)" | cut -c1-5')).join()
+  const versions = async () => (await onAll('basename "$(readlink /opt/skein/current)" | cut -d- -f1')).join()
   const containers = () =>
     onAll(`docker ps -q --filter label=skein.service.name=shop_web | xargs -r docker inspect -f '{{.Id}} {{.State.StartedAt}}'`)
   await installByManual(servers)

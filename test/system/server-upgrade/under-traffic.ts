@@ -31,7 +31,7 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
     return stdout
   }
   const onAll = (script: string) => Promise.all([1, 2, 3].map((n) => servers.on(n, script)))
-  const versions = () => onAll('basename "$(readlink /opt/skein/current)" | cut -c1-5')
+  const versions = () => onAll('basename "$(readlink /opt/skein/current)" | cut -d- -f1')
 
   const deployLedger = ledgerDeployOf(earlier)
   const onLaptop = join(servers.home, 'skein')
