@@ -5,8 +5,8 @@
  */
 import { posix } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { namedMax } from './mirror/attributes.js'
-import { displayPath, type Entry } from './mirror/changes.js'
+import { listPaths } from './mirror/attributes.js'
+import type { Entry } from './mirror/changes.js'
 import type { ReadEntry } from './tar-reader.js'
 
 export interface ArchiveItem {
@@ -36,7 +36,7 @@ export async function* markAppleDoubles(items: AsyncIterable<ArchiveItem>): Asyn
 /** @param paths The first few of `count` entries. */
 export function appleDoubleWarning(paths: readonly string[], count: number): string | undefined {
   if (count === 0) return undefined
-  const named = paths.slice(0, namedMax).map(displayPath).join(', ') + (count > namedMax ? ` and ${count - namedMax} more` : '')
+  const named = listPaths(paths, count)
   return `the archive has macOS metadata files (${named}); if you created it on a Mac, use COPYFILE_DISABLE=1 tar to leave them out`
 }
 

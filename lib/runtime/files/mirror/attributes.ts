@@ -37,9 +37,13 @@ export async function findAttributes(tops: Iterable<readonly [path: string, real
 
 export function attributesWarning(paths: readonly string[], count = paths.length): string | undefined {
   if (paths.length === 0) return undefined
+  return `the ACLs or extended attributes of ${listPaths(paths, count)} are not kept; set them again where the data is used`
+}
+
+/** Names the first few of `count` paths for a warning, and counts the others. */
+export function listPaths(paths: readonly string[], count: number): string {
   const named = paths.slice(0, namedMax).map(displayPath).join(', ')
-  const more = count > namedMax ? ` and ${count - namedMax} more` : ''
-  return `the ACLs or extended attributes of ${named}${more} are not kept; set them again where the data is used`
+  return count > namedMax ? `${named} and ${count - namedMax} more` : named
 }
 
 /**
