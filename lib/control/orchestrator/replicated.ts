@@ -124,7 +124,7 @@ export function* planService(
     moves,
     decision,
     surplus = [],
-  } = !supports(view.cluster, 'rollouts') ? steerWithoutRecord(context, layout) : yield* steer(context, layout, silence, traffic)
+  } = supports(view.cluster, 'rollouts') ? yield* steer(context, layout, silence, traffic) : steerWithoutRecord(context, layout)
   const filler = new SlotFiller(context, silence, moves)
   for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
   yield* inSteps(layout.slotStates, (slotState) => filler.fill(slotState))

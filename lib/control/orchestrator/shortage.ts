@@ -29,7 +29,7 @@ export interface ShortagePlan {
 export function planShortages(view: StoreView, nowMs: number, hasNoNode: (task: Task) => boolean): ShortagePlan {
   const ops: Op[] = []
   let isOpen = false
-  for (const service of !supports(view.cluster, 'shortages') ? [] : view.services()) {
+  for (const service of supports(view.cluster, 'shortages') ? view.services() : []) {
     const { id } = service
     if (service.shortage === undefined && view.taskCounts(id).pendingCount === 0) continue
     // While a large service starts, thousands of tasks only wait for their turn.

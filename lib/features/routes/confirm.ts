@@ -7,7 +7,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { isRetired } from '../../control/manager/problem-outcome.js'
 import { listProblems, type NodeProxyResponse } from '../../control/manager/proxies.js'
-import { supports } from '../../model/capabilities.js'
+import { nodeSupports } from '../../model/level.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
@@ -59,6 +59,6 @@ export function mayServeWithoutPeer(node: Node): boolean {
 }
 
 /** A node that is down cannot be asked, and a proxy below feature level 8 does not support the request. */
-function canConfirm({ state, description }: Node): boolean {
-  return state !== 'down' && supports(description?.software, 'confirmedRoutes')
+function canConfirm(node: Node): boolean {
+  return node.state !== 'down' && nodeSupports(node, 'confirmedRoutes')
 }

@@ -74,7 +74,7 @@ function storedRejection({ code, message, detail }: Extract<CommandOutcome, { ok
   return {
     ok: false,
     code,
-    message: !supports(level, 'compactRejections') ? message : '',
-    detail: !supports(level, 'reasonCodes') ? legacyDetail(code, detail) : detail,
+    message: supports(level, 'compactRejections') ? '' : message,
+    detail: supports(level, 'reasonCodes') ? detail : legacyDetail(code, detail),
   }
 }

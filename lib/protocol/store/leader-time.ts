@@ -64,7 +64,7 @@ export class LeaderTime {
     const isAhead = supports(level, 'displayTimes') && this.peek() - wallMs > displayAheadMs
     if (!isAhead && !ops.some((op) => operationOf(op).readsWallClock)) return { atMs: this.now() }
     // Managers below level 3 do not know `wallMs` and compare certificates with `atMs`.
-    return !supports(level, 'leaderTime') ? { atMs: wallMs } : { atMs: this.now(), wallMs }
+    return supports(level, 'leaderTime') ? { atMs: this.now(), wallMs } : { atMs: wallMs }
   }
 
   #extrapolated(): number {

@@ -14,9 +14,9 @@ export async function warnOfLocalSnapshots(flow: Workflow, services: readonly Se
   const [only, ...others] = items.filter((node) => engineDriverOf(node) !== undefined)
   if (only === undefined || others.length > 0) return
   const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
-  const consequence = !supports(level, 'localSnapshots')
-    ? `fail below feature level ${levelFor('localSnapshots')}`
-    : 'stay on that node, and would be lost with it'
+  const consequence = supports(level, 'localSnapshots')
+    ? 'stay on that node, and would be lost with it'
+    : `fail below feature level ${levelFor('localSnapshots')}`
   flow.warn(
     'volume',
     `only ${only.name} has a container engine, so the scheduled snapshots of ${names.join(', ')} ${consequence}; keep off-site backups too, with skein backups schedule URL`,

@@ -184,15 +184,10 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
  */
 function takeoverOps(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
-  if (!supports(view.cluster, 'routeTakeover'))
-    throw new SkeinError(
-      'ERR_SKEIN_PRECONDITION',
-      `takeFrom needs feature level ${levelFor('routeTakeover')}; see skein level show`,
-      {
-        what: 'level',
-        reason: 'upgrade-required',
-      },
-    )
+  if (!supports(view.cluster, 'routeTakeover')) {
+    const message = `takeFrom needs feature level ${levelFor('routeTakeover')}; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
+  }
   rejectRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   const own = namespaceView(view, { namespace: namespaceOf(taker) })

@@ -57,7 +57,7 @@ export function preDeployGate(view: StoreView, service: Service): StartGate {
   if (cancelled) return { state: 'failed', reason: cancelled.why ?? '' }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
   if (run?.succeeded.length) {
-    const output = supports(view.cluster, 'migrationSteps') && { job: job.id }
+    const output = supports(view.cluster, 'preDeployOutput') && { job: job.id }
     return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion, ...output }] }
   }
   const isStuck = view.taskCounts(job.id).pendingCount > 0

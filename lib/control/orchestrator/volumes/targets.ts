@@ -46,7 +46,7 @@ export function followersOf(view: StoreView, names: readonly string[]): readonly
 export function absenceOf(node: Node): string | undefined {
   if (node.state !== 'ready') return `${node.name} is ${node.state}`
   if (engineDriverOf(node) === undefined) return `${node.name} has no container engine`
-  return !nodeSupports(node, 'volumeMarks') ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
+  return nodeSupports(node, 'volumeMarks') ? undefined : `${node.name} runs a release that cannot copy data; upgrade it`
 }
 
 /**

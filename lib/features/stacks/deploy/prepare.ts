@@ -256,9 +256,9 @@ async function fitToFeatureLevel(
     const labelled = routedByLabels?.includes(inputSpec.name)
       ? withoutRouteOptions(inputSpec, level, before)
       : { spec: inputSpec, without: [] }
-    const { spec, without: extras } = !supports(level, 'engineExtras')
-      ? withoutEngineExtras(labelled.spec)
-      : { ...labelled, without: [] }
+    const { spec, without: extras } = supports(level, 'engineExtras')
+      ? { ...labelled, without: [] }
+      : withoutEngineExtras(labelled.spec)
     const without = [...labelled.without, ...extras]
     if (fitsLevel(spec, level)) {
       flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(inputSpec))}`)

@@ -118,7 +118,7 @@ export function forecastOf(
   if (tenant === undefined) return {}
   const ends = new Map(removed.map((name) => [name, noDemand]))
   // From level 7 the record also lists each service, and about one step for each change.
-  const listed = !supports(view.cluster, 'submittedReleases') ? 0 : 2 * (services.length + removed.length) + 1
+  const listed = supports(view.cluster, 'submittedReleases') ? 2 * (services.length + removed.length) + 1 : 0
   let comingBytes = (removed.length + listed) * entryBytes
   for (const inputSpec of services) {
     const { spec, resolved } = resolveServiceSpec(inputSpec)

@@ -62,7 +62,7 @@ export const backupOps = {
    * capability `lastCopies` of each volume, stays listed however old it is. Both are identified by checksums of their names.
    */
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
-    const volumes = !supports(draft.tables.cluster, 'lastCopies') ? [] : [...draft.tables.volumes()]
+    const volumes = supports(draft.tables.cluster, 'lastCopies') ? [...draft.tables.volumes()] : []
     const needed = [...projectChecksums(draft.tables), ...volumes.map(({ name }) => checksumOf({ binding: name }))]
     const was = draft.tables.backupHistory()
     draft.write({

@@ -37,7 +37,7 @@ type Sharing = 'handover' | 'rollback'
 export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec, sharing?: Sharing): ResolvedServiceSpec {
   if (spec.ports === undefined) return spec
   const [own, others] = [addressesOf(spec), relatedAddresses(view, id, spec)]
-  rejectTaken(view, id, spec, others, !supports(view.cluster, 'servedRoutes') ? undefined : sharing)
+  rejectTaken(view, id, spec, others, supports(view.cluster, 'servedRoutes') ? sharing : undefined)
   const taken = new Set([...others, ...own].flatMap(({ claim }) => claim?.port ?? []))
   const before = view.spec(id, view.service(id)?.specVersion ?? 0)?.ports ?? []
   const pool = poolOf(view, spec.task.namespace)
