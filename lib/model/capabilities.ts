@@ -154,6 +154,8 @@ export const capabilities = {
   lastCopies: { level: 9, description: "keeping each volume's newest backup on record" },
   stalledDisks: { level: 9, description: 'marking nodes whose disk hangs' },
   tokenTimes: { level: 9, description: 'the time of the last rotation of a join token' },
+  submittedSpecs: { level: 10, description: 'judging a release by the specs that were submitted' },
+  releaseMessages: { level: 10, description: 'the message of a release' },
 } as const satisfies Record<string, CapabilityRow>
 
 export type Capability = keyof typeof capabilities

@@ -12,6 +12,8 @@ export type StartGate =
       readonly state: 'wait'
       readonly reason: string
       readonly isStuck?: boolean
+      /** A migration that may fail without end is trying again. No deadline ends the wait during that attempt. */
+      readonly isRetrying?: boolean
       /** The wait ends at this time. */
       readonly untilMs?: number | undefined
       /** The name of a migration whose previous run must finish first: this service, or one that it waits for. */

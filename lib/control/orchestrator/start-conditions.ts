@@ -9,13 +9,12 @@ import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/healt
 import { isScheduled } from '../../model/spec/migration.js'
 import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
-import { stackLabel } from '../../model/stacks/stack-label.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
-import { inNamespace } from '../../model/tenants/namespace.js'
+import { releaseBehind } from '../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { runningMigrationOf } from './jobs/migration.js'
@@ -57,7 +56,7 @@ export function resumeGate(view: StoreView, service: Service, seen: Seen): Start
     const other = view.serviceByName(name, service.namespace)
     const isMigration = condition === 'service_completed_successfully'
     if (other === undefined || (other.stopped && !required) || (isMigration && isScheduled(other.spec))) return open
-    if (isMigration && service.hasPassed && isAbandoned(view, other)) return open
+    if (isMigration && service.hasPassed && runsAlongside(view, service, other)) return open
     const gate = conditionGate(view, other, condition, seen)
     if (gate.state !== 'failed') return gate.state === 'open' || gate.canaryOf ? open : { ...gate, blockedBy: [name] }
     // A failed migration does not block the start, because the service ran despite it before it was stopped.
@@ -66,14 +65,27 @@ export function resumeGate(view: StoreView, service: Service, seen: Seen): Start
   return gates.find(({ state }) => state !== 'open') ?? open
 }
 
-/**
- * True if the stack deploy that began the migration was cancelled or has failed. The service's earlier version has run alongside
- * it, and must not wait if it hangs.
- */
-function isAbandoned(view: StoreView, { spec, namespace, restartedVersion, specVersion }: Service): boolean {
-  const stack = spec.labels?.[stackLabel]
-  const run = stack === undefined ? undefined : view.releasesOf({ stack, ...inNamespace(namespace) }).at(-1)?.run
-  return restartedVersion !== specVersion && (run?.isCancelled ?? run?.failure) !== undefined
+/** An operator's start does not wait for a migration that a release began, because the service's version has run alongside it. */
+function runsAlongside(view: StoreView, { spec }: Service, migration: Service): boolean {
+  const run = releaseBehind(view, migration)?.run
+  const isStartedByIt =
+    run?.failure === undefined && run?.intent.services.some(({ name, starts }) => name === spec.name && starts)
+  return run !== undefined && !isStartedByIt
+}
+
+/** The migrations that a release began and that have not succeeded, among those which the service or its dependencies await. */
+export function pendingMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
+  const [reached, pending] = [new Set([service]), new Map<string, Required<Dependency>>()]
+  for (const { spec, namespace } of reached)
+    for (const dependency of spec.dependsOn?.map(resolveDependency) ?? []) {
+      const other = view.serviceByName(dependency.service, namespace)
+      if (other === undefined) continue
+      if (reached.size < servicesAheadMax) reached.add(other)
+      const isMigration = dependency.condition === 'service_completed_successfully' && !isScheduled(other.spec)
+      const run = isMigration && releaseBehind(view, other) ? runOf(view, other) : undefined
+      if (run && outcomeOf(run).state !== 'succeeded' && !pending.get(other.id)?.required) pending.set(other.id, dependency)
+    }
+  return [...pending.values()]
 }
 
 /** True if the current task template no longer waits for a dependency. The leader then records that in `hasPassed`. */
@@ -92,7 +104,11 @@ function conditionsGate(view: StoreView, service: Service, spec: ResolvedService
 
 function dependenciesGate(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
   const dependencies = service.spec.dependsOn?.map(resolveDependency) ?? []
-  const gates = dependencies.map((dependency): StartGate => {
+  // A dependency that a release leaves unchanged keeps running during the migration, so it says nothing about the schema.
+  const indirect = (service.hasPassed || isReverted(service) ? [] : pendingMigrationsOf(view, service)).filter(
+    (each) => !dependencies.some(({ service: name }) => name === each.service),
+  )
+  const gates = [...dependencies, ...indirect].map((dependency): StartGate => {
     if (service.hasPassed && isPassedForGood(view, service, dependency)) return open
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
@@ -200,7 +216,10 @@ function conditionGate(view: StoreView, other: Service, condition: Required<Depe
   for (const { occupancy } of condition === 'service_healthy' ? run.active : [])
     if (occupancy.state === 'filled' && isLeftUnhealthy(view, occupancy.task))
       return { state: 'wait', reason: `${reason}, and ${name}.${occupancy.task.slot} ${taskText(occupancy.task)}`, isStuck: true }
-  return { state: 'wait', reason, isStuck: isHopeless(ahead) || hasProblem(view, run) }
+  const isStuck = isHopeless(ahead) || hasProblem(view, run)
+  const isRetrying =
+    ahead.state === 'wait' ? ahead.isRetrying : condition === 'service_completed_successfully' && isAttempting(run)
+  return { state: 'wait', reason, isStuck, ...(isStuck && isRetrying && { isRetrying }) }
 }
 
 /** The service whose manual canary holds this dependency back: the dependency itself, or one that it waits for. */
@@ -246,6 +265,12 @@ function hasProblem(view: StoreView, { service, spec }: ServiceRun): boolean {
   const { failures, pendingCount } = view.taskCounts(service.id)
   if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
   return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)
+}
+
+function isAttempting({ service, active }: ServiceRun): boolean {
+  const isRunning = ({ occupancy }: (typeof active)[number]) =>
+    occupancy.state === 'filled' && occupancy.task.observed === 'running'
+  return service.rollout?.phase !== 'paused' && active.some(isRunning)
 }
 
 /** The dependency's own gate, so that a failure reaches all services that wait behind it. */

@@ -78,7 +78,8 @@ const buildKeys = [
 const stepMs = 60_000
 
 async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
-  const { call } = calls
+  // Errors name the user's call, and not its steps.
+  const call: ClientCalls['call'] = (method, params, step) => calls.call(method, params, step, { name: 'images.build' })
   rejectUnknownOptions('images.build', spec, buildKeys)
   rejectUnknownOptions('images.build', o, ['signal', 'onOutput', 'onProgress'], sharedOptions)
   const { context: _context, dockerfileInline: _inline, ...settings } = spec

@@ -10,6 +10,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs, type NodeEngines } from '../../control/manager/engines/engines.js'
 import type { SpecWrite } from '../../control/manager/feature.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, registryErrorMessage } from '../../model/data/image.js'
+import { tagName } from '../../model/data/stored-image.js'
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import { declarationsIn } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -33,7 +34,7 @@ import {
   withoutDigests,
   withoutStandIns,
 } from './choose-pin.js'
-import { storedPin } from './stored-pin.js'
+import { storedPin, taskShownAs } from './stored-pin.js'
 
 export type ImageDeps = Pick<ControlDeps, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
 
@@ -77,7 +78,8 @@ export async function findImagePin(
     const { path, why } = ownImageViolation(spec)
     throw invalidSpecError(path, why, image)
   }
-  if (isPinned(spec.task)) return { spec }
+  if (isPinned(spec.task))
+    return { spec: spec.task.localImage?.name === image ? spec : await withDigestChecked(deps, spec, image, namespace) }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
   const owner = scopedIn(store.view(), namespace)
   const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
@@ -125,6 +127,26 @@ export async function findImagePin(
   const warning = `${spec.name}: ${image} ${outcome}: ${reason}`
   deps.logger.warn({}, warning)
   return { spec: pinned, warning }
+}
+
+/**
+ * A digest need not be a registry's. The history shows an image that only engines have with its id, which is pinned again here.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the cluster stores images of this name, and nobody has the digest
+ */
+async function withDigestChecked(deps: ImageDeps, spec: ServiceSpec, image: string, namespace: string): Promise<ServiceSpec> {
+  const [view, [name = '']] = [deps.store.view(), image.split('@')]
+  const shown = taskShownAs(view, namespace, image)
+  if (shown?.localImage) return { ...spec, task: { ...spec.task, localImage: { ...shown.localImage, name: image } } }
+  if (shown !== undefined || view.imageTag(tagName(name), namespace) === undefined) return spec
+  const owner = scopedIn(view, namespace)
+  const nodes = deps.engines.nodes([], driverOf(spec.task), owner).slice(0, enginesQueriedMax)
+  const [found, answer] = await Promise.all([
+    deps.engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs),
+    queryRegistry(deps, namespace, image, nodes, parseImage(image).namesRegistry ? registryMs.pulled : registryMs.homemade),
+  ])
+  if (answer?.type === 'found' || found.some(({ response }) => response.id !== undefined)) return spec
+  const message = `${spec.name}: the cluster has no image ${image}; it keeps those that skein stack history and skein image ls show; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'image', reason: 'image-unavailable' })
 }
 
 /**

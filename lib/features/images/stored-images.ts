@@ -109,6 +109,6 @@ function earlierImages(view: StoreView, services: Iterable<Service>): readonly S
 /** The stored image that the service runs, with the name under which it was deployed. */
 function tagOf({ spec: { task }, namespace, updatedAtMs }: Service): ImageTag | undefined {
   const { name, stored } = task.localImage ?? {}
-  if (stored === undefined || name === undefined || name !== task.image || name.includes('@')) return undefined
-  return { name: tagName(name), digest: stored, updatedAtMs, isBuilt: true, ...inNamespace(namespace) }
+  if (stored === undefined || name === undefined || name !== task.image) return undefined
+  return { name: tagName(name.replace(/@.*/, '')), digest: stored, updatedAtMs, isBuilt: true, ...inNamespace(namespace) }
 }

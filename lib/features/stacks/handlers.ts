@@ -28,13 +28,20 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
 import type { releaseMethods, StackRelease } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
-import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
+import { servicesOfStack, unwritten } from '../../protocol/store/resources/release/capture.js'
 import { rejectOutdated } from '../../protocol/store/resources/release/fence-ops.js'
 import { concurrentDeployError } from '../../protocol/store/resources/release/ops.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
-import { evaluateExistingServices, evaluateRelease, finalReleaseResult, haveSucceeded } from './release-result.js'
+import {
+  confirmsOutcome,
+  evaluateExistingServices,
+  evaluateRelease,
+  finalReleaseResult,
+  haveSucceeded,
+  isWritten,
+} from './release-result.js'
 
 /** How often a deploy that waits for another checks again. Most deploys write for less than a second. */
 const claimPollMs = 50
@@ -119,8 +126,10 @@ export function releaseHandlers(
       return {
         number: target.number,
         isNewest: target === releases.at(-1),
-        isPartial: target.stage !== 'written' && !isRestorable(target),
+        isPartial:
+          !isWritten(target) && !isRestorable(target) && !target.services.some(({ specVersion }) => specVersion === unwritten),
         specs: specsOf(view(), target),
+        reruns: specsOf(view(), target).flatMap((spec) => (runsAgain(view(), spec, context.namespace) ? spec.name : [])),
         scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
         // Secrets and configs that were removed and created again under the same name. Networks are left out: they hold no data,
         // and each `compose down` removes them.
@@ -164,7 +173,11 @@ export function releaseHandlers(
     'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
       const ofError = code !== undefined && supports(view().cluster, 'releaseResults') && { code }
-      const verdict = outcome && { verdict: { outcome, reason: truncateEventText(reason), ...ofError } }
+      const release = view()
+        .releasesOf(report)
+        .find(({ id }) => id === report.id)
+      const isConfirmed = outcome && release && confirmsOutcome(view(), release, outcome, store.time.peek())
+      const verdict = isConfirmed && { verdict: { outcome, reason: truncateEventText(reason), ...ofError } }
       if (report.place !== undefined) await awaitTurn(report, context)
       await submit([{ op: 'release.report', ...report, ...verdict }], context)
       return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
@@ -209,6 +222,15 @@ export function restorationOps(view: StoreView, namespace: string, id: string, s
   return ops
 }
 
+/** A rollback skips a service that runs once only while the cluster remembers that this version has run. */
+function runsAgain(view: StoreView, spec: ServiceSpec, namespace: string): boolean {
+  const service = view.serviceByName(spec.name, namespace)
+  const known = service
+    ? [service.spec, ...(service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion)?.source)]
+    : []
+  return runsOnce(spec) && !known.some((each) => isDeepStrictEqual(each?.task, spec.task))
+}
+
 function specsOf(view: StoreView, release: Release): readonly ServiceSpec[] {
   return release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
 }
@@ -230,7 +252,7 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
 
 /** Converts a release to its public form. Specs are omitted, because the viewer role may not see the values of variables. */
 function presentRelease(view: StoreView, release: Release): StackRelease {
-  const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, selection, uses } = release
+  const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, selection, uses, message } = release
   // The warnings about the files may quote the values of variables.
   const warnings = warningsOf(release).filter(({ about }) => about !== undefined)
   const names = (kind: string) => uses.filter((use) => use.kind === kind).map(({ name }) => name)
@@ -245,6 +267,7 @@ function presentRelease(view: StoreView, release: Release): StackRelease {
     outcome,
     ...(reason !== '' && { reason }),
     ...(warnings.length > 0 && { warnings }),
+    ...(message !== undefined && { message }),
     ...(rollbackTo !== undefined && { rollbackTo }),
     ...(selection && { selection }),
     ...(release.id === '' && { isFound: true }),

@@ -7,7 +7,7 @@ import { type ControllerLoop, controllerLoop } from '../../control/manager/contr
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { supports } from '../../model/capabilities.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
-import { evaluateRelease } from './release-result.js'
+import { evaluateRelease, isWritten } from './release-result.js'
 
 /** A waiting client reports the outcome itself within this time, which saves a Raft write. */
 const gatherMs = 1_000
@@ -20,8 +20,7 @@ export function releaseOutcomeController(deps: FeatureDeps): ControllerLoop {
     subscribe: (wake) => [store.onWrite(['release', 'service'], () => wake())],
     async round({ view, submit }) {
       if (!supports(view.cluster, 'releaseResults')) return
-      // `written` means that all changes of the release are stored, so its outcome depends only on whether its services come up.
-      const open = [...view.releases()].filter(({ stage, outcome }) => stage === 'written' && outcome !== 'succeeded')
+      const open = [...view.releases()].filter((each) => each.outcome !== 'succeeded' && isWritten(each))
       for (const release of open) {
         const { outcome, reason } = evaluateRelease(store.view(), release, store.time.peek())
         const ref = { stack: release.stack, id: release.id, ...inNamespace(release.namespace) }

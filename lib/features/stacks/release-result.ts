@@ -1,10 +1,9 @@
 /**
- * Computes the outcome of a release (one deploy of a stack), as the history, `follow` and the dashboard all show it. Older
- * releases have a recorded outcome. The newest is evaluated from the current state of its services, because its deploy may not
- * have waited for them.
+ * Computes the outcome of a release (one deploy of a stack), as the history, `follow` and the dashboard all show it. A release has
+ * succeeded once its specs work, however its call ended. Older releases have a recorded outcome. The newest is evaluated from the
+ * current state of its services.
  *
- * A release's `stage` is `written` once all its changes are stored. A service is "proven" once the leader has recorded that its
- * current version works.
+ * A service is "proven" once the leader has recorded that its current version works.
  */
 
 import type { ErrorCode } from '../../base/errors.js'
@@ -14,8 +13,9 @@ import { supports } from '../../model/capabilities.js'
 import { truncateEventText } from '../../model/event.js'
 import type { Service } from '../../model/spec/service.js'
 import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
-import { nextStep } from '../../model/stacks/release-run.js'
-import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
+import { awaitedVersions, hasWrittenAll, isBystander, nextStep } from '../../model/stacks/release-run.js'
+import { isProven, isUnderWay, requestedVersionOf } from '../../model/tasks/rollout.js'
+import { overtakingOf } from '../../protocol/store/resources/release/fence-ops.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
 import { verdictOnReplaced } from '../../protocol/store/resources/service/version-verdict.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -43,6 +43,24 @@ export function finalReleaseResult(
   return { ...result, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
 }
 
+/** True once all specs of the release are stored, so that its outcome depends only on whether they work. */
+export function isWritten({ stage, run }: Release): boolean {
+  return stage === 'written' || (run !== undefined && hasWrittenAll(run))
+}
+
+/**
+ * Whether to record the outcome with which a wait for the release has ended. The leader does so if its own view of the services
+ * agrees. That makes the history current when the call returns, and gives it the text of the error.
+ */
+export function confirmsOutcome(view: StoreView, release: Release, outcome: ReleaseOutcome, nowMs: number): boolean {
+  const { run } = release
+  // Only the one who executes the steps knows why they were not finished.
+  if (run === undefined || !hasWrittenAll(run)) return true
+  const isOvertaken = overtakingOf(view, { ...release, place: run.place }) !== undefined
+  if (release.outcome === 'succeeded' || (isOvertaken && view.releasesOf(release).at(-1)?.id !== release.id)) return false
+  return evaluate(view, { ...release, stage: 'written', outcome: 'under-way' }, nowMs, 'closing').outcome === outcome
+}
+
 /** The result for services that have no history, as after an upgrade. */
 export function evaluateExistingServices(view: StoreView, services: readonly VersionRef[], nowMs: number): ReleaseResult {
   const hasFailed = services.some((each) => stateOf(view, each, nowMs, 'closing') === 'failed')
@@ -58,16 +76,33 @@ export function haveSucceeded(view: StoreView, services: readonly VersionRef[], 
  * proven, as in the rollback of a service. `after-failure` is the strictest, and also requires all replicas to run or be finished.
  */
 type Moment = 'open' | 'closing' | 'after-failure'
-type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'>
+/** With `isBystander`, the release has not changed the service, and does not depend on what others do to it. */
+type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'> & { readonly isBystander?: boolean }
+
+/** The versions that must work for the release to succeed. */
+function versionsOf(view: StoreView, { run, services, selection }: Release): readonly (VersionRef & { readonly name: string })[] {
+  if (run === undefined) return services.filter(({ name }) => selection?.includes(name) ?? true)
+  const awaited = Array.from(awaitedVersions(run.intent, run), ([name, { id, specVersion }]) => ({
+    name,
+    id,
+    specVersion: specVersion ?? view.service(id)?.specVersion ?? 0,
+    isBystander: isBystander(run.intent, name),
+  }))
+  // No call waits for a stopped service, but its version may never have run.
+  return [
+    ...awaited,
+    ...run.intent.services.flatMap(({ name, found, staysStopped }) => (found && staysStopped ? { ...found, name } : [])),
+  ]
+}
 
 function evaluate(view: StoreView, release: Release, nowMs: number, moment: Moment): ReleaseResult {
-  const { outcome, reason, stage, selection } = release
-  const services = release.services.filter(({ name }) => selection?.includes(name) ?? true)
-  if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedResult(release)
+  const { outcome, reason, stage } = release
+  if (outcome === 'succeeded' || (!isWritten(release) && outcome !== 'under-way')) return recordedResult(release)
   // A deploy that is writing keeps renewing a claim on the stack. If that has expired, the deploy was interrupted.
   if (stage === 'writing') return { outcome: isClaimed(release, nowMs) ? 'under-way' : 'interrupted', reason }
+  const services = versionsOf(view, release)
   const states = services.map((each) => stateOf(view, each, nowMs, outcome === 'failed' ? 'after-failure' : moment))
-  if (stage === 'written' && states.every((state) => state === 'succeeded')) return { outcome: 'succeeded', reason: '' }
+  if (isWritten(release) && states.every((state) => state === 'succeeded')) return { outcome: 'succeeded', reason: '' }
   if (outcome === 'failed') return recordedResult(release)
   const [failed, ...others] = services.filter((_, at) => states[at] === 'failed')
   if (failed !== undefined) {
@@ -87,13 +122,13 @@ function recordedResult({ outcome, reason, code }: Release): ReleaseResult {
 }
 
 /** True for a rollback that has brought back all services except for jobs and migrations, whose reruns often fail. */
-function hasRestoredServices(view: StoreView, { rollbackTo, stage, services }: Release, nowMs: number): boolean {
+function hasRestoredServices(view: StoreView, release: Release, nowMs: number): boolean {
   const isRestored = (each: VersionRef): boolean => {
     const service = view.service(each.id)
     const isRerun = service !== undefined && (service.spec.mode?.job !== undefined || isMigration(view, service))
     return isRerun || stateOf(view, each, nowMs, 'closing') === 'succeeded'
   }
-  return rollbackTo !== undefined && stage === 'written' && services.every(isRestored)
+  return release.rollbackTo !== undefined && isWritten(release) && versionsOf(view, release).every(isRestored)
 }
 
 /** The code with which a wait for the service rejects. */
@@ -113,16 +148,15 @@ function failureReason(view: StoreView, { id, specVersion }: VersionRef): string
 }
 
 /** The outcome of the version of one service that a release has written. */
-function stateOf(view: StoreView, { id, specVersion }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
+function stateOf(view: StoreView, { id, specVersion, isBystander }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
   const service = view.service(id)
   if (service === undefined) return 'superseded'
   // A later version has replaced it. Use the verdict in the service's version history (`kept`), if there is one.
   if ((service.rollout?.specVersion ?? 0) > specVersion) {
     const { verdict } = service.kept?.find((version) => version.specVersion >= specVersion) ?? {}
-    // A restart is the way to end a hung migration, and the new run takes its place.
-    const isRerun = service.restartedVersion === service.rollout?.specVersion && isMigration(view, service)
-    if (verdict === 'good' || verdict === 'failed') return verdict === 'good' ? 'succeeded' : 'failed'
-    if (!isRerun) return 'superseded'
+    if (verdict === 'good' || (isBystander && verdict !== 'failed')) return 'succeeded'
+    // After a restart, the new tasks try the same spec.
+    if (requestedVersionOf(service.rollout) > specVersion) return verdict === 'failed' ? 'failed' : 'superseded'
   }
   const { job, gate, rollout, desired, running, networkProblem } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'

@@ -3,10 +3,10 @@
  * record of one deploy of a stack.
  */
 import { createHash } from 'node:crypto'
-import { isSkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import type { Workflow } from '../../control/client/workflow.js'
-import { supports } from '../../model/capabilities.js'
+import { type Capability, levelFor, supports } from '../../model/capabilities.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
@@ -71,4 +71,12 @@ export function requestOf(method: string, o: Call | undefined, ...target: readon
     .update(JSON.stringify([method, requestId, target]))
     .digest('base64url')
     .slice(0, 27)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the cluster's feature level lacks the capability */
+export async function requireLevel(flow: Workflow, capability: Capability, what: string): Promise<void> {
+  const level = await levelOfCluster(flow, flow.call)
+  if (supports(level, capability)) return
+  const message = `${what} needs feature level ${levelFor(capability)}, and the cluster is at level ${level}; see skein level show`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

@@ -1,11 +1,14 @@
 /**
  * A three-way merge of service specs. A release (one deploy of a stack) may hold back a service's new spec, for example until a
- * migration has finished. Changes that an operator makes meanwhile are merged into that spec, and win any conflict.
+ * migration has finished. Changes that an operator makes meanwhile are merged into that spec, and win any conflict. Routes
+ * are merged one by one, so that the release's guards (access rules) stay unless the operator has changed the same guard.
  */
 
 import { isDeepStrictEqual } from 'node:util'
 import { isObject } from '../../base/values/is-object.js'
 import type { ServiceSpec } from '../spec/service.js'
+import { type Route, routeKey } from '../traffic/http-route.js'
+import { withNewGuards } from '../traffic/route-guards.js'
 
 export interface MergedSpec {
   readonly spec: ServiceSpec
@@ -23,7 +26,7 @@ export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: Se
   const merge = (own: unknown, base: unknown, other: unknown, path: readonly string[]): unknown => {
     if (isDeepStrictEqual(base, other) || isDeepStrictEqual(own, other)) return own
     if (isDeepStrictEqual(base, own)) return other
-    if (!isObject(own) || !isObject(other) || atomicPaths.includes(path.join('.'))) {
+    if (!isObject(own) || !isObject(other) || isAtomic(path)) {
       overridden.push(path.join('.'))
       return other
     }
@@ -32,7 +35,15 @@ export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: Se
     const entries = keys.map((key) => [key, merge(at(own, key), at(base, key), at(other, key), [...path, key])])
     return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
   }
-  const spec = merge(held, before, now, []) as ServiceSpec
+  const [own, base, other] = [withRoutesByKey(held), withRoutesByKey(before), withRoutesByKey(now)]
+  const { routes: byKey, ...merged } = merge(own, base, other, []) as typeof own
+  const isAdded = (route: Route): boolean => !Object.hasOwn({ ...own.routes, ...base.routes }, routeKey(route))
+  const routes = Object.values(byKey).flatMap((route) =>
+    isAdded(route)
+      ? withNewGuards(route, before.routes, held.routes).filter((each, at) => at === 0 || !Object.hasOwn(byKey, routeKey(each)))
+      : route,
+  )
+  const spec: ServiceSpec = { ...merged, ...((routes.length > 0 || held.routes?.length === 0) && { routes }) }
   if (now.task.image === before.task.image) return { spec, overridden }
   // The ids of a local image belong to its name.
   const [{ localImage: _, ...task }, { localImage }] = [spec.task, now.task]
@@ -40,4 +51,11 @@ export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: Se
 }
 
 /** These values are never merged field by field, because the mixture could be invalid. */
-const atomicPaths = ['task.localImage', 'task.health', 'task.ready']
+function isAtomic(path: readonly string[]): boolean {
+  const isOptionOfRoute = path[0] === 'routes' && path.length > 2
+  return isOptionOfRoute || ['task.localImage', 'task.health', 'task.ready'].includes(path.join('.'))
+}
+
+function withRoutesByKey({ routes = [], ...spec }: ServiceSpec) {
+  return { ...spec, routes: Object.fromEntries(routes.map((route) => [routeKey(route), route])) }
+}

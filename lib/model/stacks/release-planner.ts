@@ -206,6 +206,14 @@ export class ReleasePlanner {
     ]
   }
 
+  /** The steps after a failure that has left out only removals. */
+  stepsWithoutRemovals({ steps, results }: RunProgress): readonly ReleaseStep[] {
+    const names = steps.slice(results.length).flatMap((step) => (step.type === 'remove' ? step.name : []))
+    const text = `${names.join(', ')}: not removed, because the deploy ended first; prune with a later deploy`
+    const warning = { type: 'warning', about: 'prune', text, phase: 'pruning' } as const
+    return [...(names.length > 0 ? [warning] : []), { type: 'end', phase: 'done', isWritten: true }]
+  }
+
   /** The routes that the service had, and that other services want. */
   routesYieldedBy(name: string) {
     const found = this.found.get(name)

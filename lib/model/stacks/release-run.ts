@@ -100,7 +100,8 @@ export type ReleaseAction =
       readonly migration?: MigrationWait
     }
   | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume' | 'rollout'; readonly text: string }
-  | { readonly type: 'end' }
+  /** `isWritten`: the steps ended early, but only removals were left out. Needs the capability `submittedSpecs`. */
+  | { readonly type: 'end'; readonly isWritten?: true }
 
 /** Marks a `wait` step as waiting for migrations. It is not a separate step type, so that clients of 0.7.0 can follow it. */
 interface MigrationWait {
@@ -131,6 +132,8 @@ export interface StoredError {
 export interface ReleaseStepResult {
   /** The service that the step has written or removed. Absent if there was nothing to do. */
   readonly service?: { readonly id: string; readonly specVersion: number }
+  /** The spec that a `write` step has stored, with its images pinned. Needs the capability `submittedSpecs`. */
+  readonly digest?: string
   /** Only a restoring step fails without ending the release. */
   readonly error?: StoredError
   /** How the step has departed from the plan. Needs level 8. */
@@ -212,10 +215,41 @@ export function awaitedVersions({ services }: ReleaseIntent<unknown>, run: RunPr
   return versions
 }
 
+/** True for a service that the release leaves as it is, and that worked when it began. Others may change or stop it meanwhile. */
+export function isBystander({ services }: ReleaseIntent<unknown>, name: string): boolean {
+  return services.some((each) => each.name === name && each.action === 'keep' && !each.found?.isRolling)
+}
+
 /** True if the services have been seen to work after the last write. */
 export function endsProven({ steps }: RunProgress): boolean {
   const last = steps.findLast(({ type }) => type === 'prove' || type === 'write')
   return last?.type === 'prove' && last.except.length === 0
+}
+
+/** True if the remaining steps write a spec or move an address, and do not only wait and remove. */
+export function hasUpdatesLeft({ steps, results }: RunProgress): boolean {
+  return steps.slice(results.length).some((step) => 'name' in step && step.type !== 'remove')
+}
+
+/** True if every submitted spec is in place, even if the removals are still to come or were left out. */
+export function hasWrittenAll(run: RunProgress): boolean {
+  const end = run.steps.at(-1)
+  return run.failure === undefined ? !hasUpdatesLeft(run) : end?.type === 'end' && end.isWritten === true
+}
+
+/** True while a service is stopped, or about to be, for a successor that has not been seen to work. */
+export function isTakingOver({ takeovers, steps, results }: ReleaseRun): boolean {
+  return takeovers.length > 0 && !steps.slice(0, results.length).some(({ type }) => type === 'prove')
+}
+
+/**
+ * The run as it looks to somebody who did not make the call. If only removals were left out, the step that ended the call says
+ * nothing about the release, whose outcome depends on its services.
+ */
+export function withoutEndOfCall<Run extends RunProgress>(run: Run): Run {
+  if (run.failure === undefined || !hasWrittenAll(run)) return run
+  const skipped = { type: 'wait', until: 'removed', names: [], phase: 'pruning' } as const
+  return { ...run, failure: undefined, steps: run.steps.with(run.failure.at, skipped) }
 }
 
 export function mapSpecs<From, To>(intent: ReleaseIntent<From>, map: (spec: From) => To): ReleaseIntent<To> {

@@ -79,7 +79,7 @@ export interface Release extends InNamespace {
   /** The client's warnings, up to `warningBytesMax`, and the number of those that did not fit. */
   readonly warnings?: readonly Note[]
   readonly warningsOmitted?: number
-  /** All services of the stack when the deploy last stopped writing. */
+  /** All services of the stack. See `captureRelease`. */
   readonly services: readonly ReleasedService[]
   readonly uses: readonly UsedDefinition[]
   readonly changes: readonly ReleaseChange[]
@@ -97,6 +97,8 @@ export interface Release extends InNamespace {
   readonly request?: string
   /** From level 8, the services of a partial deploy. The outcome covers only them. */
   readonly selection?: readonly string[]
+  /** The caller's own words, such as a commit. Needs the capability `releaseMessages`. */
+  readonly message?: string
 }
 
 type StoredSpecRef = Pick<ReleasedService, 'name' | 'digest' | 'sizeBytes'>
@@ -114,6 +116,7 @@ export interface QuotaCredit {
   readonly leaving: readonly { readonly id: string; readonly keeps: Readonly<Record<string, number>> }[]
 }
 
+export const messageLengthMax = 500
 export const warningBytesMax = 16 * 1024
 
 /** True if a rollback may return to this release by default. */

@@ -56,5 +56,5 @@ export function withConstraint(spec: ServiceSpec, constraint: string): ServiceSp
 /** An image without a registry's digest is known by its digest in the cluster, or by its id in an engine. */
 export function imageText({ image, localImage }: Pick<ServiceSpec['task'], 'image' | 'localImage'>): string | undefined {
   const id = localImage?.stored ?? Object.values(localImage?.ids ?? {}).find((each) => each !== '')
-  return image === undefined || id === undefined ? image : `${image}@${id}`
+  return image === undefined || id === undefined ? image : `${image.replace(/@.*/, '')}@${id}`
 }

@@ -10,6 +10,7 @@ import type { ServiceSpec } from '../spec/service.js'
 import {
   claimsConflict,
   claimsOf,
+  type ServiceClaims,
   setAside,
   specBeforeHandover,
   withOnlyRoutes,
@@ -72,14 +73,20 @@ export function specOfStep(
   }
 }
 
+type Holder = Pick<FoundService, 'spec' | 'ports'>
+
+function withoutAddresses(holder: Holder, addresses: readonly string[]): ServiceSpec {
+  const published = claimsOf(holder.spec, holder.ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
+  return withoutWanted(holder, { routes: addresses, published, bound: [], volumes: [] })
+}
+
 /**
- * Removes these addresses from the spec. If only routes go, this avoids `withoutClaimed`, which would publish their port instead:
- * the namespace may have no ports to publish.
+ * Removes the addresses that another service wants. If only routes go, this avoids `withoutClaimed`, which would publish their port
+ * instead: the namespace may have no ports to publish.
  */
-function withoutAddresses({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
-  const published = claimsOf(spec, ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
-  if (published.length > 0) return withoutClaimed(spec, [{ routes: addresses, published, bound: [], volumes: [] }])
-  const retained = spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? []
+export function withoutWanted({ spec, ports }: Holder, wanted: ServiceClaims): ServiceSpec {
+  if (claimsConflict(claimsOf(spec, ports), { ...wanted, routes: [] })) return withoutClaimed(spec, [wanted])
+  const retained = spec.routes?.filter((route) => !wanted.routes.includes(routeKey(route))) ?? []
   const next = withOnlyRoutes(spec, retained)
   const first = ports.find(({ protocol }) => protocol === 'tcp')
   const isDeclared = resolvePorts({ ...resolveServiceSpec(spec).resolved, ports: [] }, spec.ports).ports?.some(

@@ -39,6 +39,8 @@ export interface Rollout {
   /** The id of the task that paused the rollout or caused its rollback. */
   readonly failedTask?: string
   readonly rollback?: Rollback
+  /** For a restart, the spec version whose spec it runs again. Needs the capability `submittedSpecs`. */
+  readonly restartOf?: number
   /** Needs level 5. */
   readonly canary?: CanaryRecord
   /** The spec versions of earlier rollouts' canaries that were never promoted, and still had tasks. Needs level 8. */
@@ -71,6 +73,11 @@ export type RolloutStep = Pick<
   Rollout,
   'specVersion' | 'phase' | 'done' | 'total' | 'failed' | 'deadlineAtMs' | 'stuckSinceMs' | 'reason' | 'failedTask'
 >
+
+/** The first spec version that had the rollout's spec. A restart raises the version, but supersedes nothing. */
+export function requestedVersionOf(rollout: Pick<Rollout, 'specVersion' | 'restartOf'> | undefined): number {
+  return rollout?.restartOf ?? rollout?.specVersion ?? 1
+}
 
 export function isUnderWay(rollout: { readonly phase: string } | undefined): boolean {
   return rollout?.phase === 'updating' || rollout?.phase === 'rolling-back'

@@ -97,6 +97,28 @@ export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, so
   )
 }
 
+/**
+ * For a route that an operator added while a deploy, which had not seen it, was changing the routes from `was` to `now`. It must
+ * not be a way around the guards that the deploy brings. Returns it with those of its own path, and then a route for each guarded
+ * path below it. A path that stays open under some host name is no secret.
+ */
+export function withNewGuards(added: Route, was: readonly Route[] = [], now: readonly Route[] = []): readonly Route[] {
+  const [findBefore, own] = [routeFinder(was), added.path ?? '/']
+  const covers = (route: Route, path: string): boolean => routeFinder([{ path: route.path ?? '/' }])(path) !== undefined
+  const guardsAt = (path: string): Partial<Route> => {
+    const serving = now.flatMap(({ host = '' }) => routeFinder(now)(host + path) ?? [])
+    const [route] = serving.every(isRestricted) ? serving : []
+    const guards =
+      route && guardsOf(route).filter((guard) => !isDeepStrictEqual(route[guard], findBefore(routeKey(route))?.[guard]))
+    return Object.fromEntries(guards?.map((guard) => [guard, route?.[guard]]) ?? [])
+  }
+  const below = [...new Set(now.flatMap(({ path = '/' }) => (path !== own && covers(added, path) ? path : [])))]
+  return [
+    { ...guardsAt(own), ...added },
+    ...below.flatMap((path) => (isRestricted(guardsAt(path)) ? { ...narrowed(added, { path }), ...guardsAt(path) } : [])),
+  ]
+}
+
 /** Whether one of the `remaining` routes would take the requests of a route that is `gone`, without its guards. */
 export function exposesGuardedRoute(gone: readonly Route[], remaining: readonly Route[] | undefined): boolean {
   return guardChanges(gone, remaining).some(({ guards }) => guards.length > 0)

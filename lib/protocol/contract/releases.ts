@@ -7,7 +7,7 @@
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Note } from '../../model/stacks/note.js'
-import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../../model/stacks/release.js'
+import { type DefinitionKind, messageLengthMax, type ReleaseOutcome, releaseStages } from '../../model/stacks/release.js'
 import { defineMethod, returns } from './define.js'
 import type { List } from './objects.js'
 import { count, shortText, spec } from './schemas.js'
@@ -37,8 +37,8 @@ export interface StackRelease {
   /** The caller that deployed, named as in events. */
   readonly by?: string
   /**
-   * `interrupted`: the deploy ended before it had written everything. `superseded`: another change came before the outcome was
-   * known. The newest release of a deploy that did not wait is evaluated by its services.
+   * `succeeded`: its specs have worked, however its call ended. `interrupted`: the deploy ended before it had written everything.
+   * `superseded`: another change came before the outcome was known.
    */
   readonly outcome: ReleaseOutcome
   /** Why the release did not succeed. */
@@ -48,6 +48,11 @@ export interface StackRelease {
    * @since 0.8.0
    */
   readonly warnings?: readonly Note[]
+  /**
+   * The `message` of its deploy or rollback.
+   * @since 0.10.0
+   */
+  readonly message?: string
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
   /** For a deploy of selected services, their names. Its outcome covers only them. */
@@ -63,7 +68,7 @@ export interface StackRelease {
   readonly project?: string
   /** The services that changed, and the networks, secrets and configs that were created for them. */
   readonly changes: readonly StackChange[]
-  /** All services of the stack, each with its pinned image if it runs containers. */
+  /** The services that a rollback to it leaves, each with its pinned image if it runs containers. */
   readonly services: readonly { readonly name: string; readonly image?: string }[]
   /** The names of the secrets that the services use. */
   readonly secrets: readonly string[]
@@ -80,6 +85,8 @@ export interface RollbackTarget {
   /** The release ended before it had written all its changes. Older managers omit this. */
   readonly isPartial?: boolean
   readonly specs: readonly ServiceSpec[]
+  /** The services that run once, and that the rollback would run again. Older managers omit this. */
+  readonly reruns?: readonly string[]
   /** The services whose scale this or a later release has stated. */
   readonly scaled: readonly string[]
   /** What was removed since, and created again under its name. */
@@ -151,6 +158,8 @@ export const releaseMethods = {
       rollbackTo: v.optional(count),
       /** From level 7: identifies the call of a rollback, so that its retry finds this release. */
       request: v.optional(shortText),
+      /** From level 10. */
+      message: v.optional(v.pipe(v.string(), v.maxLength(messageLengthMax))),
       /** From level 8: the services of a partial deploy. */
       selection: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax))),
       /** The files have a service outside the selection that is not deployed. */

@@ -108,6 +108,11 @@ export interface Rollout {
   readonly failedTask?: string
   /** Set for a rollback: the abandoned and the restored spec version. */
   readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
+  /**
+   * Set for a restart: the spec version whose tasks it replaces with equal ones.
+   * @since 0.10.0
+   */
+  readonly restartOf?: number
   /** A line for each access rule of a route that the rollback removed or changed. Absent if none, and after the next write. */
   readonly warnings?: readonly string[]
   /**

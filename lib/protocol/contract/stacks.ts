@@ -265,6 +265,11 @@ export interface DeployOptions extends PlanOptions {
   readonly allowEmpty?: boolean | undefined
   /** With true, the answer of `confirm` also holds if the stack changes meanwhile, as with `skein deploy --yes`. Default false. */
   readonly acceptsAny?: boolean | undefined
+  /**
+   * A note for the history, such as the commit, of at most 500 characters. A deploy that changes nothing records no release.
+   * @since 0.10.0
+   */
+  readonly message?: string | undefined
 }
 
 /** Narrows `stacks.pull`. */
@@ -309,7 +314,9 @@ export interface RollbackPlanOptions extends LongCall<StackEvent> {
 }
 
 /** The release to which `stacks.rollback` returns, with the conditions and the wait of a deploy. */
-export interface StackRollbackOptions extends RollbackPlanOptions, Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm'> {}
+export interface StackRollbackOptions
+  extends RollbackPlanOptions,
+    Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm' | 'message'> {}
 
 /** What `stacks.remove` removes, and whether it waits for the tasks to end. */
 export interface RemoveStackOptions extends LongCall<StackEvent> {

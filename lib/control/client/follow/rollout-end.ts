@@ -5,7 +5,7 @@
 
 import { nanoid } from 'nanoid'
 import { SkeinError } from '../../../base/errors.js'
-import { isUnderWay } from '../../../model/tasks/rollout.js'
+import { isUnderWay, requestedVersionOf } from '../../../model/tasks/rollout.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
@@ -30,7 +30,7 @@ export function rolloutInterruptionOf(
   if (rollout === undefined) return undefined
   const { phase, rollback, isDismissed } = rollout
   // The latest version that a user deployed. An automatic rollback has a higher number of its own, which does not count.
-  const requested = rollback?.isAutomatic ? rollback.from : rollout.specVersion
+  const requested = rollback?.isAutomatic ? rollback.from : requestedVersionOf(rollout)
   if (awaited !== undefined && requested > awaited) return 'superseded'
   if (phase === 'paused') return phase
   // A rollback is dismissed once the service has been deployed or scaled again.

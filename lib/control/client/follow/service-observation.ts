@@ -14,7 +14,7 @@ import { lastingRejectionOf } from './lasting-rejection.js'
 import { type ProgressCheck, progressOfService } from './progress.js'
 import { progressIgnoringUnschedulable, progressInPause } from './progress-exceptions.js'
 import { progressInMode } from './progress-modes.js'
-import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
+import { failedRunError, failureOf, progressInRollout, rolloutInterruptionOf, supersededError } from './rollout-end.js'
 import { stoppedError } from './stop-wait.js'
 
 export interface ServiceObservation {
@@ -42,6 +42,8 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
   // `acceptsPause`: while the rollout is paused, tasks of any version count. `awaitsRun`: wait for one run of a scheduled job.
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
   const stopped = stoppedError(service)
+  if (goal.isBystander && (stopped !== undefined || rolloutInterruptionOf(service, awaited) === 'superseded'))
+    return { checked: { ...progressOfService(service, tasks), isReached: true, onTrial: [] }, failure: undefined }
   // A job that has done its work needs no task.
   if (stopped !== undefined && service.job?.state !== 'succeeded')
     return { checked: progressOfService(service, tasks), failure: stopped }

@@ -13,6 +13,7 @@ export async function stopService(deps: ClientDeps, ref: string, o: WaitingCall 
   const service = await deps.call('services.stop', { ref }, o, waitingCallOptions)
   // `cancelled`: the stop has interrupted the service's migration or pre-deploy task.
   if (service.cancelled) deps.warnings.ofResult(cancellationText(service), 'rollout', o)
+  for (const text of service.warnings ?? []) deps.warnings.ofResult(text, 'rollout', o)
   const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
   return outcome?.service ?? service
 }

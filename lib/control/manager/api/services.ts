@@ -13,9 +13,10 @@ import { isOneOff } from '../../../model/spec/one-off.js'
 import { scaledMode } from '../../../model/spec/resolve-mode.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { withoutWanted } from '../../../model/stacks/step-specs.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
-import { claimsConflict, claimsOf, withoutClaimed } from '../../../model/traffic/handover.js'
+import { claimsConflict, claimsOf } from '../../../model/traffic/handover.js'
 import { openPortWarnings } from '../../../model/traffic/open-ports.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { List } from '../../../protocol/contract/objects.js'
@@ -31,6 +32,7 @@ import type { Store } from '../../../protocol/store/store.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import {
   dependenciesIn,
+  pendingMigrationsOf,
   redeployOps,
   rejectUpdateOverBudget,
   retryFailedOps,
@@ -98,17 +100,22 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       rejectAccidentalProcess(record.spec, spec)
       rejectUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
+      const bypassed = context.deploy === undefined ? migrationsBypassedBy(view(), record, spec) : []
       await submit(
         [
           ...takeoverOps(view(), takeFrom, record, spec),
           update,
           ...(record.stopped && context.amend === undefined ? [] : redeployOps(view(), record.id, spec)),
+          ...(bypassed.length > 0 ? [{ op: 'service.passed', id: record.id } as const] : []),
           ...hooks().opsAfterWrite(view(), context.namespace, record.id, spec),
           ...ops,
         ],
         context,
       )
-      return withWarnings(present(record.id, context), openPortWarnings(record.spec, spec))
+      const early = bypassed.map(
+        (name) => `${spec.name} is updated without waiting for the migration ${name}, which has not succeeded`,
+      )
+      return withWarnings(present(record.id, context), [...openPortWarnings(record.spec, spec), ...early])
     },
     'services.restart': async ({ ref }, context) => {
       const service = find(ref, context)
@@ -124,13 +131,18 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       return null
     },
     'services.stop': async ({ ref }, context) => {
-      const { id, spec } = find(ref, context)
+      const service = find(ref, context)
+      const { id, spec } = service
       rejectOneOff(spec)
+      const wasCancelled = preDeployJobOf(view(), service)?.cancelled !== undefined
       await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
       const stopped = present(id, context)
       // Makes the container engines count the stopped service's volumes as in use.
       await deps.features().offers.holdVolumes(id)
-      return stopped
+      // `cancelled` covers only the pre-deploy task of the current version.
+      const isCutShort = !wasCancelled && !stopped.cancelled && preDeployJobOf(view(), service)?.cancelled !== undefined
+      const warning = `the stop has interrupted the pre-deploy task of an earlier version of ${spec.name}, and a start does not repeat it; check what it has left undone`
+      return withWarnings(stopped, isCutShort ? [warning] : [])
     },
     'services.start': async ({ ref }, context) => {
       const service = find(ref, context)
@@ -173,6 +185,16 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   }
 }
 
+/**
+ * The migrations that an operator's update does not wait for: a release began them, and the service still has a version that runs
+ * alongside them. Once the release has written the service, its version needs them.
+ */
+function migrationsBypassedBy(view: StoreView, was: ServiceRecord, spec: ServiceSpec): readonly string[] {
+  const isBypassing =
+    was.hasPassed && isDeepStrictEqual(was.spec.dependsOn, spec.dependsOn) && !isDeepStrictEqual(was.spec.task, spec.task)
+  return isBypassing ? pendingMigrationsOf(view, was).map(({ service }) => service) : []
+}
+
 /** The name, the id and the id's prefixes. */
 function refsOf({ id, spec }: ServiceRecord): readonly string[] {
   return [spec.name, ...Array.from(id, (_, at) => id.slice(0, at + 1))]
@@ -193,9 +215,9 @@ function takeoverOps(view: StoreView, holders: readonly string[], taker: Service
   const own = namespaceView(view, { namespace: namespaceOf(taker) })
   return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(
     ({ id, spec: currentSpec, specVersion, version }): Op[] => {
-      const isInTheWay =
-        currentSpec.name !== spec.name && claimsConflict(claimsOf(currentSpec, view.spec(id, specVersion)?.ports), wanted)
-      return isInTheWay ? [{ op: 'service.update', id, spec: withoutClaimed(currentSpec, [wanted]), ifVersion: version }] : []
+      const holder = { spec: currentSpec, ports: view.spec(id, specVersion)?.ports ?? [] }
+      const isInTheWay = currentSpec.name !== spec.name && claimsConflict(claimsOf(currentSpec, holder.ports), wanted)
+      return isInTheWay ? [{ op: 'service.update', id, spec: withoutWanted(holder, wanted), ifVersion: version }] : []
     },
   )
 }

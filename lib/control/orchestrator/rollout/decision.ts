@@ -95,6 +95,9 @@ export function decideRollout(
   }
   if (gate.state === 'open' && policy.order === 'start-first' && summary.open > 0 && summary.open <= summary.failedAgain.size)
     return pause(context, step, leftBehind(context, summary.open))
+  // The time counts during a retry, but only its failure ends the wait.
+  if (gate.state === 'wait' && gate.isRetrying)
+    return recordStep(context, rollout, { ...step, reason: gate.reason, stuckSinceMs: rollout.stuckSinceMs ?? context.nowMs })
   if (gate.state === 'wait') return runProgressDeadline(context, rollout, step, gate)
   return handleBlocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
 }

@@ -24,10 +24,8 @@ export class DeployRecord {
   /** True once the leader has accepted the release. It then continues whatever happens to this client. */
   isSubmitted = false
   readonly recreated: string[] = []
-  /** The number of unchanged services that stay stopped, and so are not waited for. */
-  stoppedCount = 0
-  /** The services that an operator has rolled back or removed during a migration. The release leaves them alone. */
-  readonly discarded = new Set<string>()
+  /** The services that stay stopped, and those that an operator has rolled back or removed during a migration. */
+  readonly unawaited = new Set<string>()
   /** The results of waiting for the tasks of pruned services to exit. */
   readonly ended: GoalOutcome[] = []
   /** By the name of the service. */
@@ -85,7 +83,7 @@ export class DeployRecord {
     const names = (kind: StackChange['kind'], action: StackChange['action']): readonly string[] =>
       [...this.#changes.values()].filter((each) => each.kind === kind && each.action === action).map(({ name }) => name)
     const services = this.outcomes.entries().map((each) => ({ ...each, addresses: this.addresses.get(each.service.name) ?? [] }))
-    const accounted = this.stoppedCount + new Set([...services.map(({ service }) => service.name), ...this.discarded]).size
+    const accounted = new Set([...services.map(({ service }) => service.name), ...this.unawaited]).size
     return {
       stack: this.#stack.name,
       ...(this.release.number !== undefined && { release: this.release.number }),

@@ -29,7 +29,7 @@ import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../..
 import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
-import { leaderRunsReleases, releasesOver } from '../releases.js'
+import { leaderRunsReleases, releasesOver, requireLevel } from '../releases.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
 import { serviceChangesOf } from './admit.js'
@@ -59,6 +59,7 @@ export async function deployStack(deps: ClientDeps, source: StackSource, o: Depl
     'confirm',
     'acceptsAny',
     'allowEmpty',
+    'message',
   ])
   const options = checkDeployOptions(flow, o)
   const place = takePlaceInLine(flow)
@@ -87,6 +88,7 @@ export async function deployLoaded(
   const { ifVersion, confirm } = o
   // With `acceptsAny`, the confirmation is not tied to the plan that was shown.
   const isConfirmed = confirm !== undefined && !o.acceptsAny
+  if (o.message !== undefined) await requireLevel(flow, 'releaseMessages', 'the message of a release')
   const first = await prepareDeploy(flow, inputStack, o)
   rejectChangedStack(first, ifVersion)
   await emitDeployRemarks(flow, first)
@@ -208,7 +210,7 @@ async function attemptDeploy(
 async function beginRelease(
   flow: Workflow,
   prepared: PreparedDeploy,
-  { place, request }: CheckedOptions,
+  { place, request, message }: CheckedOptions,
   target: RollbackTarget | undefined,
 ): Promise<OpenRelease> {
   const { stack, since } = prepared
@@ -223,6 +225,7 @@ async function beginRelease(
     ...attempt,
     scaled,
     ...(request !== undefined && { request }),
+    ...(message !== undefined && { message }),
     ...(prepared.isPartial && { selection: stack.services.map(({ name }) => name), lacksServices: prepared.lacksServices }),
     ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
     ...(target && { rollbackTo: target.number }),
@@ -288,8 +291,7 @@ async function executeRelease(
   // A deploy without changes still overtakes earlier ones. A partial deploy must not, because they may be about to change other
   // services.
   if (!hasChanges && !prepared.isPartial) await release.succeedUnchanged()
-  // Only the cluster knows whether the version of a stopped service has ever worked.
-  await release.finish(record.result().converged && record.stoppedCount === 0)
+  await release.finish(record.result().converged)
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   for (const name of prepared.recreated) {

@@ -9,12 +9,11 @@ import type { ClientDeps } from '../../../control/client/calls.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { Workflow } from '../../../control/client/workflow.js'
-import { levelFor, supports } from '../../../model/capabilities.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { DeployResult, FollowReleaseOptions, StackEvent } from '../../../protocol/contract/stacks.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
-import { releasesOver } from '../releases.js'
+import { releasesOver, requireLevel } from '../releases.js'
 import { revivedError } from '../run/stored-error.js'
 import { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
@@ -28,10 +27,8 @@ export async function followStack(deps: ClientDeps, stack: string, o: FollowRele
   const { release } = o ?? {}
   if (release !== undefined && !(Number.isSafeInteger(release) && release >= 0))
     throw invalidOption('release', `${flow.name}: release: expected the number of a release`, release)
-  const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
-  if (supports(level, 'submittedReleases')) return await followRelease(flow, stack, release, { wait: true })
-  const message = `${flow.name} needs feature level ${levelFor('submittedReleases')}, and the cluster is at level ${level}; see skein level show`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
+  await requireLevel(flow, 'submittedReleases', flow.name)
+  return await followRelease(flow, stack, release, { wait: true })
 }
 
 /** @param release An id or a number. Default: the newest. */

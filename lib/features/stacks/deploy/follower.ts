@@ -9,13 +9,19 @@ import { isOneOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { isDisconnect } from '../../../base/retry.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { awaitedVersions, isMigrationStep, nextStep } from '../../../model/stacks/release-run.js'
+import {
+  awaitedVersions,
+  hasUpdatesLeft,
+  isMigrationStep,
+  nextStep,
+  withoutEndOfCall,
+} from '../../../model/stacks/release-run.js'
 import { signalOf } from '../../../protocol/contract/call-options.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import type { Followed, Goal, Progress } from '../../../protocol/contract/watch.js'
 import { releasesOver } from '../releases.js'
-import { goalIn } from '../run/steps.js'
+import { goalsOf } from '../run/steps.js'
 import { revivedError } from '../run/stored-error.js'
 import type { DeployRecord } from './deploy-record.js'
 import { isProof, type ReportedRun, RunReport } from './run-report.js'
@@ -34,11 +40,19 @@ export class ReleaseFollower {
   readonly #report: RunReport
   readonly #ref: { readonly stack: string; readonly id: string }
   readonly #endMs: number
+  readonly #isCaller: boolean
   /** The spec version with which each service was added to the outcomes. */
   readonly #added = new Map<string, number | undefined>()
   #last: ReleaseReading | undefined
 
-  constructor(flow: Workflow<StackEvent>, record: DeployRecord, ref: { readonly stack: string; readonly id: string }) {
+  /** @param o With `isCaller`, this client has submitted the release, and its call ends when the steps do. */
+  constructor(
+    flow: Workflow<StackEvent>,
+    record: DeployRecord,
+    ref: { readonly stack: string; readonly id: string },
+    o = { isCaller: false },
+  ) {
+    this.#isCaller = o.isCaller
     this.#flow = flow
     this.#record = record
     this.#report = new RunReport(flow, record)
@@ -107,9 +121,11 @@ export class ReleaseFollower {
       while (stopsServices && this.#last.run && isOpen() && !this.#last.stale)
       const { run } = this.#recordServices(this.#last)
       const next = nextStep(run)
-      if (isMigrationStep(next) && !stopsServices) {
-        const message = `the release goes on, and updates ${next.migration.held.join(', ')} when the migration has succeeded`
-        this.#flow.note('rollout', `${message}; see skein stack follow ${this.#ref.stack}`)
+      if (run && hasUpdatesLeft(run) && !stopsServices) {
+        const held = isMigrationStep(next)
+          ? `, and updates ${next.migration.held.join(', ')} when the migration has succeeded`
+          : ''
+        this.#flow.note('rollout', `the release goes on${held}; see skein stack follow ${this.#ref.stack}`)
       }
       return run?.failure && revivedError(run.failure.error)
     } catch {
@@ -133,12 +149,8 @@ export class ReleaseFollower {
   }
 
   async #showProof(run: ReportedRun, at: number): Promise<void> {
-    const versions = awaitedVersions(run.intent, run)
     await this.#record.outcomes
-      .wait(
-        (service) => goalIn(versions, service),
-        (goals) => this.#verdicts(goals, at),
-      )
+      .wait(goalsOf(run.intent, run), (goals) => this.#verdicts(goals, at))
       .catch((error: unknown) => {
         // The error of the release is thrown once restoring has finished.
         if (this.#last?.run?.failure === undefined || this.#flow.call.signal?.aborted) throw error
@@ -169,8 +181,8 @@ export class ReleaseFollower {
       const verdict = failure?.verdicts.find((each) => each.name === name)
       const progress = seen.get(goal)
       const step = run?.steps[at]
-      // The success of a migration says nothing of the other services.
-      if (failure === undefined && isMigrationStep(step) && !step.names.includes(name ?? '')) continue
+      // The success of a migration says nothing of the other services, and neither does a proof that was skipped.
+      if (failure === undefined && step?.type === 'wait' && !step.names.includes(name ?? '')) continue
       if (verdict?.error) yield { goal, state: 'failed', error: revivedError(verdict.error), progress }
       else if (failure === undefined || verdict !== undefined)
         yield {
@@ -201,12 +213,13 @@ export class ReleaseFollower {
         if (!isOutage || isOneOf(error, ['ERR_SKEIN_STOPPED']) || clock.now() + retryMs >= endMs) throw error
       })
       if (reading === undefined || reading.stale) continue
-      this.#last = reading
+      this.#last = reading.run && !this.#isCaller ? { ...reading, run: withoutEndOfCall(reading.run) } : reading
       this.#record.release.number = reading.number
-      return reading
+      return this.#last
     }
     const { stack } = this.#ref
-    const message = `the release of stack ${stack} did not finish in time; see skein stack follow ${stack}`
+    const causes = this.#last?.services.flatMap(({ name, why }) => (why === undefined ? [] : ` (${name}: ${why})`)) ?? []
+    const message = `the release of stack ${stack} did not finish in time${causes[0] ?? ''}; see skein stack follow ${stack}`
     throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: stack, running: 0, desired: 0 })
   }
 

@@ -1,6 +1,7 @@
 /** Checks the options of a plan, a deploy and a rollback. */
 
 import { rejectNonBooleans, type Workflow } from '../../../control/client/workflow.js'
+import { messageLengthMax } from '../../../model/stacks/release.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { DeployOptions, PlanOptions } from '../../../protocol/contract/stacks.js'
 import { checkServices } from './selection.js'
@@ -32,14 +33,16 @@ export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined)
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
-  const { wait = true, ifVersion, confirm, acceptsAny = false, allowEmpty = false } = o ?? {}
+  const { wait = true, ifVersion, confirm, acceptsAny = false, allowEmpty = false, message } = o ?? {}
   const planned = checkPlanOptions(flow, o)
   rejectNonBooleans(flow.name, { wait, acceptsAny, allowEmpty })
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  return { ...planned, wait, ifVersion, confirm, acceptsAny, allowEmpty }
+  if (message !== undefined && (typeof message !== 'string' || message.length > messageLengthMax))
+    throw invalidOption('message', `${flow.name}: message: expected a text of at most ${messageLengthMax} characters`, undefined)
+  return { ...planned, wait, ifVersion, confirm, acceptsAny, allowEmpty, message: message?.trim() || undefined }
 }
 
 function rejectInvalidChoice(call: string, option: string, value: string | undefined, choices: readonly string[]): void {

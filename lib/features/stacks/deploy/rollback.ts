@@ -31,7 +31,7 @@ import { planLoaded } from './plan.js'
 const rollbackDeployOptions = { prune: true, build: false, isRollback: true }
 
 export async function rollBackStack(deps: ClientDeps, name: string, o: StackRollbackOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
+  const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start', 'message'])
   const options = checkDeployOptions(flow, o)
   // A sequence number that orders this rollback against concurrent deploys of the stack.
   const place = await takePlaceInLine(flow)
@@ -74,6 +74,11 @@ async function restoredStack(
     flow.warn(
       'rollout',
       `release ${target.number} did not finish, so only the changes that it had made are restored; for the rest, deploy its files again`,
+    )
+  for (const each of target.reruns ?? [])
+    flow.warn(
+      'rollout',
+      `${each} runs again, and may overwrite newer data; to skip it, deploy the files of release ${target.number} without it instead; for later rollbacks, make it a job with x-skein-skip-on-rollback: true`,
     )
   for (const each of target.namesakes)
     flow.warn(

@@ -6,7 +6,6 @@
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import {
-  awaitedVersions,
   endsProven,
   isMigrationStep,
   nextStep,
@@ -17,7 +16,7 @@ import {
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import { waitUntilEnded } from '../remove/remove.js'
-import { goalIn } from '../run/steps.js'
+import { goalsOf } from '../run/steps.js'
 import type { DeployRecord } from './deploy-record.js'
 import { awaitPreviousRuns, isQueued } from './queued-reruns.js'
 
@@ -54,7 +53,7 @@ export class RunReport {
       }
       this.count++
     }
-    this.#record.stoppedCount = intent.services.filter(({ staysStopped }) => staysStopped).length
+    for (const { name, staysStopped } of intent.services) if (staysStopped) this.#record.unawaited.add(name)
     if (isProof(steps[this.count]) || (failure === undefined && nextStep(run) === undefined))
       this.#record.unchanged = intent.services.flatMap(({ name, action, staysStopped }) =>
         action === 'keep' || action === 'retry' || staysStopped ? name : [],
@@ -68,11 +67,11 @@ export class RunReport {
 
   /** Waits for the services to converge, and for pruned ones to exit. No step depends on this, so only the client waits. */
   async waitForEnd(run: ReportedRun, wait: boolean): Promise<void> {
-    const versions = awaitedVersions(run.intent, run)
+    const goalOf = goalsOf(run.intent, run)
     const hasWaited = run.steps.some(({ type }) => type === 'prove')
     const { outcomes } = this.#record
     const waitExcept = (names: readonly string[]) =>
-      outcomes.wait((service) => (names.includes(service.name) ? undefined : goalIn(versions, service, outcomes.services)))
+      outcomes.wait((service) => (names.includes(service.name) ? undefined : goalOf(service)))
     // `endsProven` means that a step has already seen all services work after the last write.
     if ((wait || hasWaited) && !endsProven(run)) {
       // A rollback's rerun of a migration may be queued behind a run that is still going. Wait for the other services first, and
@@ -94,7 +93,7 @@ export class RunReport {
     if ('text' in step && !isPastWait) this.#flow.emit({ type: step.type, about: step.about, text: step.text })
     if (warning !== undefined) this.#flow.warn('rollout', warning)
     // The write was skipped, because an operator removed or rolled back the service during a migration.
-    if (step.type === 'write' && service === undefined && warning !== undefined) record.discarded.add(step.name)
+    if (step.type === 'write' && service === undefined && warning !== undefined) record.unawaited.add(step.name)
     if (step.type === 'end') this.setRestoring(false)
     if (error !== undefined)
       note(

@@ -74,16 +74,19 @@ export async function runOnLeader(
   release.handOver()
   record.isSubmitted = true
   flow.emit({ type: 'submitted', stack: ref.stack, release: release.number ?? 0 })
-  const follower = new ReleaseFollower(flow, record, ref)
+  const follower = new ReleaseFollower(flow, record, ref, { isCaller: true })
   const reading = await follower.follow({ wait }).catch(async (error: unknown) => {
     // After an abort, cancel the release. If it has stopped services for their replacements (`takeovers`), wait until they are
     // started again.
     const own = await follower.abandon({ stopsServices: planner.takeovers.length > 0 })
     throw flow.call.signal?.aborted ? error : (own ?? error)
   })
-  // The client may record the outcome again, which depends on its final wait.
-  release.takeBack()
-  await follower.waitForEnd(reading, !isDetached)
+  await follower.waitForEnd(reading, !isDetached).catch(async (error: unknown) => {
+    await release.askForVerdict(error)
+    throw error
+  })
+  // A leader of an earlier release would not check whether the version of a stopped service has ever worked.
+  if (record.result().converged && !intent.services.some(({ staysStopped }) => staysStopped)) await release.askForVerdict()
 }
 
 /** The first batch is sent with the submission, and is empty if the first spec alone is too large for that. */

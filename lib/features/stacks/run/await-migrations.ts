@@ -9,7 +9,7 @@ import { pause } from '../../../base/pause.js'
 import { awaitedVersions, type MigrationStep } from '../../../model/stacks/release-run.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { migrationStepStatus } from './migration-status.js'
-import { goalIn, type StepContext } from './steps.js'
+import { goalsOf, type StepContext } from './steps.js'
 
 /** Any write of a service wakes the loop at once. Polling catches changes that affect only tasks or nodes. */
 const pollMs = 250
@@ -37,7 +37,7 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
     // `stuck` means that nothing under way will complete the migration. The held services' update policies decide how long that
     // may last, and whether it is reported as a pause or as a rollback.
     stuckSinceMs = status.state === 'stuck' ? (stuckSinceMs ?? clock.now()) : undefined
-    if (status.state === 'stuck' && clock.now() >= (stuckSinceMs ?? Infinity) + status.deadlineMs) {
+    if (status.state === 'stuck' && !status.isRetrying && clock.now() >= (stuckSinceMs ?? Infinity) + status.deadlineMs) {
       const reason = `no progress for ${status.deadlineMs / 1000} s: ${status.reason}`
       const code = status.isPausing ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_ROLLED_BACK'
       throw new SkeinError(code, `the release did not update ${subject}: ${reason}`, { task: undefined, reason, lines: [] })
@@ -57,5 +57,5 @@ async function awaitWritten({ flow, planner, outcomes, run }: StepContext): Prom
   const versions = awaitedVersions(planner.intent, run)
   const { items } = await flow.cluster.services.list({}, flow.call)
   for (const service of items) if (versions.get(service.name)?.id === service.id) outcomes.add(service)
-  await outcomes.wait((service) => goalIn(versions, service))
+  await outcomes.wait(goalsOf(planner.intent, run))
 }

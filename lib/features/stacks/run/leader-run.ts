@@ -25,7 +25,9 @@ import type { Release } from '../../../model/stacks/release.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
   endsProven,
+  hasUpdatesLeft,
   isMigrationStep,
+  isTakingOver,
   mapSpecs,
   nextStep,
   type ReleaseRun,
@@ -130,7 +132,7 @@ class LeaderRun {
       if (blocker !== undefined) stop.abort(blocker)
     }
     const leftMs =
-      isWait && !outlastsCaller(run, step) && !run.failure && run.deadlineAtMs !== undefined
+      isWait && endsWithCaller(run) && !run.failure && run.deadlineAtMs !== undefined
         ? Math.max(1, Math.round(run.deadlineAtMs - store.time.peek()))
         : undefined
     const flow = this.#flowOf(run, step, { signal: stop.signal, deadlineMs: leftMs })
@@ -161,7 +163,12 @@ class LeaderRun {
       const error: unknown = stop.signal.reason ?? cause
       if (run.failure !== undefined) return { ...done, error: storedError(error) }
       const failure = failureOf(context, error)
-      return { op: 'release.fail', ...this.#ref, failure, restoring: this.#planner.restoringSteps(run, failure) }
+      // Only a proof fails although each service has converged: it has found a successor that runs nowhere.
+      const isRefused = step.type === 'prove' && !stop.signal.aborted && failure.verdicts.every((each) => !each.error)
+      const isWritten =
+        supports(store.view().cluster, 'submittedSpecs') && !hasUpdatesLeft(run) && !isTakingOver(run) && !isRefused
+      const restoring = isWritten ? this.#planner.stepsWithoutRemovals(run) : this.#planner.restoringSteps(run, failure)
+      return { op: 'release.fail', ...this.#ref, failure, restoring }
     } finally {
       unsubscribe?.()
       this.#round.signal.removeEventListener('abort', check)
@@ -193,12 +200,9 @@ class LeaderRun {
     return this.#deps.store.view().releasesOf(this.#ref).at(-1)?.id !== this.#ref.id
   }
 
-  /**
-   * The error that prevents this step, if any. After a cancellation or the deadline, updates are still written, but nothing is
-   * stopped, awaited or pruned.
-   */
+  /** The error that prevents this step, if any. */
   #blockerFor(step: ReleaseStep): SkeinError | undefined {
-    const { type, phase } = step
+    const { type } = step
     const { store, clock } = this.#deps
     const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]
     if (run === undefined) return supersededDeployError(view, this.#ref)
@@ -212,12 +216,11 @@ class LeaderRun {
       return new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
     }
     const isDestructive = type === 'stop' || type === 'remove'
-    const isEndedWait = type === 'wait' && (isMigrationStep(step) ? !outlastsCaller(run, step) : phase !== 'applying')
-    if (run.isCancelled && (isDestructive || type === 'prove' || isEndedWait))
+    if (!(isDestructive || type === 'prove' || type === 'wait') || !endsWithCaller(run)) return undefined
+    if (run.isCancelled)
       return new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${stack} was aborted by its caller`, { what: 'stacks.deploy' })
-    // A migration may have used up the caller's time. Services that have had no time to start have not failed.
-    const isLateProof = type === 'prove' && run.steps.some((each) => outlastsCaller(run, each))
-    if (!(isDestructive || isLateProof) || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
+    // A wait gets the rest of the time as its own deadline, and then says what it waited for.
+    if ((!isDestructive && isTakingOver(run)) || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
     const message = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`
     return new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: stack, running: 0, desired: 0 })
   }
@@ -229,8 +232,7 @@ class LeaderRun {
       // Free the routes and ports that services no longer declare, but were still serving until a successor took them.
       const holders = servicesOfStack(view, this.#ref).filter(({ served }) => served?.held !== undefined)
       await this.#round.submit(holders.map(({ id }) => ({ op: 'routes.release', id })))
-      // Claim first: only a release in the `writing` stage can move to `written`, where the cluster derives its outcome from its
-      // services.
+      // Claim first: only a release in the `writing` stage can move to `written`.
       if (!endsProven(run)) await release.claim()
     }
     await release.finish(endsProven(run))
@@ -344,9 +346,9 @@ class LeaderRun {
 }
 
 /**
- * Whether the step continues after Ctrl-C or a timeout. Updates do, and so does the wait for their migration, unless the release
- * stops a service, which must not stay down that long.
+ * Ctrl-C and a timeout skip stops and removals, and nothing else. So they end a release once only removals are left. They also end
+ * one that stops a service, which is then undone, because that service must not stay down with nobody watching.
  */
-function outlastsCaller({ takeovers }: ReleaseRun, step: ReleaseStep): boolean {
-  return isMigrationStep(step) && takeovers.length === 0
+function endsWithCaller(run: ReleaseRun): boolean {
+  return isTakingOver(run) || !hasUpdatesLeft(run)
 }

@@ -13,8 +13,14 @@ import type { StoreView } from '../../../protocol/store/view.js'
 export type MigrationStepStatus =
   | { readonly state: 'passed' | 'running' }
   | { readonly state: 'failed'; readonly reason: string }
-  /** Nothing under way will complete the migration. The release fails if that lasts for `deadlineMs`. */
-  | { readonly state: 'stuck'; readonly reason: string; readonly deadlineMs: number; readonly isPausing: boolean }
+  /** The migration may never complete. The release fails if that lasts for `deadlineMs`, but not while a retry runs. */
+  | {
+      readonly state: 'stuck'
+      readonly reason: string
+      readonly deadlineMs: number
+      readonly isPausing: boolean
+      readonly isRetrying: boolean
+    }
 
 export function migrationStepStatus(
   view: StoreView,
@@ -31,9 +37,10 @@ export function migrationStepStatus(
     const { rollout: _, ...updated } = { ...service, spec }
     return policyOf(view, updated, resolved)
   })
-  const stuck = (reason: string, limits: typeof policies): MigrationStepStatus => ({
+  const stuck = (reason: string, limits: typeof policies, isRetrying = false): MigrationStepStatus => ({
     state: 'stuck',
     reason,
+    isRetrying,
     deadlineMs: Math.max(0, ...limits.map(({ progressDeadlineMs }) => progressDeadlineMs)),
     isPausing: policies.some(({ onFailure }) => onFailure !== 'rollback'),
   })
@@ -49,7 +56,7 @@ export function migrationStepStatus(
     // A canary that needs manual promotion ends the deploy call. The held services are written, and their tasks wait for the
     // promotion.
     if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
-    if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies)
+    if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies, gate.isRetrying)
     // `previousRunOf` is set while the migration is queued behind an earlier run. Only a deadline that the user has set limits
     // that wait.
     const withDeadline = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineExplicit }) => isDeadlineExplicit)

@@ -26,6 +26,7 @@ const lastReportWithinMs = 800
 
 /** A deploy of a stack, which has read the store at the version `since`. */
 type Attempt = Pick<MethodParams<'releases.begin'>, 'stack' | 'since' | 'place'>
+type Report = Omit<MethodParams<'releases.report'>, 'stack' | 'id'>
 
 export class OpenRelease {
   /** Undefined where the cluster keeps no releases, and for a deploy that changes nothing. */
@@ -75,10 +76,13 @@ export class OpenRelease {
     this.#hasEnded = true
   }
 
-  /** The leader has written everything. The client may add the outcome of its last wait. */
-  takeBack(): void {
-    this.#hasEnded = false
-    this.#stage = 'written'
+  /**
+   * Tells the leader how the last wait for a submitted release has ended, so that it judges the release now. Never rejects.
+   * @param error Absent if the services have converged.
+   */
+  async askForVerdict(error?: unknown): Promise<void> {
+    if (error === undefined) await this.#report({ stage: 'written', outcome: 'succeeded' })
+    else if (!hasGivenUp(error)) await this.#report(await this.#failureOf(error))
   }
 
   /**
@@ -159,19 +163,19 @@ export class OpenRelease {
   }
 
   async fail(error: unknown): Promise<void> {
+    // The cluster continues to roll out what was written, whether or not the caller waits.
+    if (!this.#hasEnded && !(hasGivenUp(error) && this.#stage === 'written')) await this.#end(await this.#failureOf(error))
+  }
+
+  async #failureOf(error: unknown): Promise<Report> {
     const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
-    // The cluster continues to roll out what was written, so the caller's own timeout is not recorded as the outcome.
-    const isOutOfTime = isOneOf(error, timeoutCodes) && (this.#flow.remainingMs ?? Infinity) < lastReportWithinMs
-    if ((isAborted || isOutOfTime || isPromotionError(error)) && this.#stage === 'written') return
     const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'
     const [firstLine = ''] = messageOf(error).split('\n', 1)
     // An older manager rejects a field that it does not know.
     const hasCode =
-      !this.#hasEnded &&
-      outcome === 'failed' &&
-      supports(await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0), 'releaseResults')
+      outcome === 'failed' && supports(await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0), 'releaseResults')
     const ofError = hasCode && error instanceof SkeinError && { code: error.code }
-    await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : truncateEventText(firstLine), ...ofError })
+    return { stage: 'partial', outcome, reason: isAborted ? '' : truncateEventText(firstLine), ...ofError }
   }
 
   /** Stores the warnings that are new since the last call. Never rejects, because the caller has them in its result. */
@@ -184,10 +188,15 @@ export class OpenRelease {
       .catch(() => undefined)
   }
 
-  /** Never rejects. Without this report, the cluster evaluates the release by its services. */
-  async #end(report: Omit<MethodParams<'releases.report'>, 'stack' | 'id'>): Promise<void> {
-    if (this.#ref === undefined || this.#hasEnded) return
+  async #end(report: Report): Promise<void> {
+    if (this.#hasEnded) return
     this.#hasEnded = true
+    await this.#report(report)
+  }
+
+  /** Never rejects. Without this report, the cluster evaluates the release by its services. */
+  async #report(report: Report): Promise<void> {
+    if (this.#ref === undefined) return
     await releasesOver(this.#flow.calls)
       .report({ ...this.#ref, ...report }, this.#lastCall)
       .catch(() => undefined)
@@ -197,4 +206,9 @@ export class OpenRelease {
     const { call, remainingMs = lastReportWithinMs } = this.#flow
     return remainingMs >= lastReportWithinMs && !call.signal?.aborted ? call : { deadlineMs: lastReportWithinMs }
   }
+}
+
+/** True if the error says only that the caller has stopped waiting. */
+function hasGivenUp(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_ABORTED') || isOneOf(error, timeoutCodes) || isPromotionError(error)
 }

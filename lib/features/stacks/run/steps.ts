@@ -13,13 +13,14 @@ import { reachAll } from '../../../control/client/waiting/goals.js'
 import type { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { supports } from '../../../model/capabilities.js'
-import { awaitsCompletion } from '../../../model/spec/migration.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
   awaitedVersions,
   type FoundService,
+  isBystander,
   isMigrationStep,
+  type ReleaseIntent,
   type ReleaseStep,
   type ReleaseStepResult,
   type RunFailure,
@@ -93,18 +94,17 @@ export function foundService({ id, version, specVersion, spec, ports = [], desir
   return { id, version, specVersion, spec, ports, replicas: desired, isRolling: isUnderWay(rollout) }
 }
 
-/**
- * Waits for the version that the release wrote, which may have been rolled back before the service was read.
- * @param others If one of these awaits the service as a migration, any run will do, because an operator restarts one that hangs.
- */
-export function goalIn(
-  versions: ReadonlyMap<string, { readonly specVersion?: number }>,
-  service: Service,
-  others: readonly Service[] = [],
-): ServiceGoal {
-  const [{ specVersion: _, ...goal }, { specVersion }] = [goalAfter('deploy', service), versions.get(service.name) ?? service]
-  const isOneShot = service.job === undefined && others.some(({ spec }) => awaitsCompletion(spec, service.name))
-  return { ...goal, ...(specVersion !== undefined && !isOneShot && { specVersion }) }
+/** Waits for the version that the release wrote, which may have been rolled back before the service was read. */
+export function goalsOf(intent: ReleaseIntent<unknown>, run: RunProgress): (service: Service) => ServiceGoal {
+  const versions = awaitedVersions(intent, run)
+  return (service) => {
+    const [{ specVersion: _, ...goal }, { specVersion }] = [goalAfter('deploy', service), versions.get(service.name) ?? service]
+    return {
+      ...goal,
+      ...(specVersion !== undefined && { specVersion }),
+      ...(isBystander(intent, service.name) && { isBystander: true }),
+    }
+  }
 }
 
 async function prove(
@@ -113,7 +113,7 @@ async function prove(
 ): Promise<void> {
   // Release the claim on the stack, so that other deploys can proceed during the wait.
   await release.rest('partial')
-  const versions = awaitedVersions(planner.intent, run)
+  const [versions, goalOf] = [awaitedVersions(planner.intent, run), goalsOf(planner.intent, run)]
   const known = new Set(outcomes.services.map(({ id }) => id))
   for (const [name, { id }] of versions)
     if (!known.has(id) && !except.includes(name)) outcomes.add(await flow.cluster.services.get(id, flow.call))
@@ -123,7 +123,7 @@ async function prove(
   const olderThan = (service: Service) => old.filter(({ createdAt }) => createdAt < service.createdAt)
   // A service that is newer than one being replaced may be its successor, and so must pass its whole monitor period.
   await outcomes.wait((service) => ({
-    ...goalIn(versions, service, outcomes.services),
+    ...goalOf(service),
     ...(olderThan(service).length > 0 && { awaitsProof: true }),
   }))
   // A global service that suits no node converges without a task.

@@ -80,8 +80,10 @@ export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow
   return { state, tone: tones[state] ?? 'off', atMs: startedAt.getTime(), endedAtMs: endedAt?.getTime(), why }
 }
 
-export function releaseRow({ number, at, by, outcome, reason, rollbackTo, changes, warnings = [] }: StackRelease): ReleaseRow {
+export function releaseRow(release: StackRelease): ReleaseRow {
+  const { number, at, by, outcome, reason, message, rollbackTo, changes, warnings = [] } = release
   const note = [
+    message,
     by && `by ${by}`,
     rollbackTo && `restores release ${rollbackTo}`,
     reason,

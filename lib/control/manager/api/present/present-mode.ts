@@ -28,9 +28,13 @@ export function presentMode(view: StoreView, service: ServiceRecord): Pick<Servi
 function presentGate(gate: StartGate): Pick<Service, 'gate'> {
   if (gate.state === 'open') return {}
   if (gate.state === 'failed') return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
-  const { isStuck, canaryOf, previousRunOf } = gate
+  const { isStuck, isRetrying, canaryOf, previousRunOf } = gate
   return {
-    gate: { state: isStuck ? 'stuck' : 'waiting', ...(canaryOf && { canaryOf }), ...(previousRunOf && { previousRunOf }) },
+    gate: {
+      state: isStuck && !isRetrying ? 'stuck' : 'waiting',
+      ...(canaryOf && { canaryOf }),
+      ...(previousRunOf && { previousRunOf }),
+    },
   }
 }
 

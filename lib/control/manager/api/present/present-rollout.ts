@@ -18,7 +18,7 @@ export function presentRollout(
   service: ServiceRecord,
   record: RolloutRecord,
 ): Pick<Service, 'rollout' | 'update'> {
-  const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
+  const { specVersion, done, total, deadlineAtMs, failedTask, rollback, restartOf, isDismissed } = record
   const spec = view.spec(service.id, service.specVersion)
   const cause = serviceReasonOf(record.reason)
   // Untried: no task has run the new version yet.
@@ -48,6 +48,7 @@ export function presentRollout(
     reason,
     ...(failedTask !== undefined && { failedTask }),
     ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
+    ...(restartOf !== undefined && { restartOf }),
     ...(warnings.length > 0 && { warnings }),
     ...(isRunSkipped && { isRunSkipped }),
     ...presentCanary(service, record),

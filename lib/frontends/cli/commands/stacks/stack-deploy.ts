@@ -22,6 +22,7 @@ export interface DeployFlags extends FileFlags, PlanFlags {
   readonly yes?: boolean
   /** The version that `stack plan` has printed. */
   readonly ifVersion?: number
+  readonly message?: string
 }
 
 export async function deploy(session: CliSession, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
@@ -53,6 +54,7 @@ export async function deployStack(session: CliSession, loaded: Stack, flags: Dep
       wait: !detach,
       confirm: isConfirming ? ask : undefined,
       acceptsAny: flags.yes,
+      message: flags.message,
     }
     try {
       return await stacks.deploy({ loaded }, { ...options, mode })

@@ -24,6 +24,7 @@ const outcomeTones = {
 } as const satisfies Record<StackRelease['outcome'], TextTone>
 const toneSigns = { good: '✔', bad: '✖', waiting: '○' } as const
 const actionSigns = { create: '+', update: '~', remove: '-' } as const
+const messageColumn: Column<StackRelease> = { head: 'MESSAGE', text: ({ message = '-' }) => message.split('\n', 1)[0] ?? '' }
 
 export async function printStackHistory(session: CliSession, stack: string): Promise<ExitCode> {
   const releases = await (await session.cluster()).stacks.history(stack, session.call)
@@ -37,6 +38,7 @@ export async function printStackHistory(session: CliSession, stack: string): Pro
       text: ({ outcome }) => `${toneSigns[outcomeTones[outcome]]} ${outcome}`,
       tone: ({ outcome }) => outcomeTones[outcome],
     },
+    ...(releases.items.some(({ message }) => message) ? [messageColumn] : []),
     { head: 'CHANGES', text: changesText },
   ]
   if (releases.items.length === 0) session.output.print(`${stack} has no history yet; its next deploy begins one`)
@@ -72,10 +74,11 @@ interface RollbackFlags {
   readonly ifVersion?: number
   readonly detach?: boolean
   readonly start?: boolean
+  readonly message?: string
 }
 
 export async function rollBackStack(session: CliSession, stack: string, flags: RollbackFlags): Promise<ExitCode> {
-  const { to, start, ifVersion, detach } = flags
+  const { to, start, ifVersion, detach, message } = flags
   const { stacks, services } = await session.cluster()
   if (flags.plan)
     return printPlan(session, await stacks.planRollback(stack, { ...stackProgressOptions(session), to, start }), flags)
@@ -92,6 +95,6 @@ export async function rollBackStack(session: CliSession, stack: string, flags: R
       if (event.type === 'failed') report(event.result)
       call.onProgress?.(event)
     }
-    return report(await stacks.rollback(stack, { ...call, onProgress, to, start, ifVersion, wait: !detach }))
+    return report(await stacks.rollback(stack, { ...call, onProgress, to, start, ifVersion, message, wait: !detach }))
   })
 }

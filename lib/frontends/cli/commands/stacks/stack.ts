@@ -77,6 +77,7 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     .option('--plan', 'show the planned changes without applying them (dry run)')
     .addOption(new Option('--exit-code', `like --plan, and ${planExitCodeHelp}`).implies({ plan: true }))
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
+    .option('--message <text>', 'record a note with the release, such as its commit')
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
     .option(...yes)
     .action(withSession(rollBackStack))
@@ -108,6 +109,7 @@ function addDeployOptions(command: Command): Command {
     .addOption(pullOption())
     .option('--no-build', 'use existing images instead of building them')
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
+    .option('--message <text>', 'record a note with the release, such as its commit')
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
 }
 

@@ -72,6 +72,7 @@ export const releaseOps = {
         scaled: array(string),
         rollbackTo: optional(natural),
         request: optional(string),
+        message: optional(string),
         /**
          * Set if only the services in `selection` are deployed. `isSound` means that the other services exist, and have
          * succeeded.
@@ -85,7 +86,10 @@ export const releaseOps = {
         comingBytes: optional(natural),
       },
     },
-    (draft, { since, place, replaced, rollbackTo, request, partial, namespace, overlap, comingBytes = 0, ...fields }) => {
+    (
+      draft,
+      { since, place, replaced, rollbackTo, request, message, partial, namespace, overlap, comingBytes = 0, ...fields },
+    ) => {
       const { tables, atMs, version } = draft
       checkNamespace(tables, namespace)
       const head = { ...fields, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
@@ -110,6 +114,7 @@ export const releaseOps = {
         ...(rollbackTo !== undefined && { rollbackTo }),
         ...(overlap && { overlap }),
         ...(request !== undefined && { request }),
+        ...(message !== undefined && { message }),
         ...(partial && { selection: partial.selection, ...(!partial.isSound && { isRestorable: false }) }),
       }
       const all = [...closed, next]
@@ -120,6 +125,7 @@ export const releaseOps = {
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>
+      (op.message === undefined ? undefined : { what: 'the message of a release', level: levelFor('releaseMessages') }) ??
       (op.partial && { what: 'a deploy of selected services', level: levelFor('retainedServices') }) ??
       levelForVerdict(op.replaced) ??
       (op.request === undefined

@@ -36,7 +36,7 @@ export function unfinishedRelease(view: StoreView, of: StackIdentity): Release |
   const newest = view.releasesOf(of).at(-1)
   // A `place` is the log index at which a deploy began. The stack's fence has that of the latest deploy or removal.
   const isOvertaken = (view.stackFence(of)?.place ?? 0) > (newest?.run?.place ?? 0)
-  return nextStep(newest?.run) && !newest?.run?.isCancelled && !isOvertaken ? newest : undefined
+  return nextStep(newest?.run) && !isOvertaken ? newest : undefined
 }
 
 /** The approximate size of one name with its id or digest in a record. */
@@ -50,6 +50,7 @@ export function releaseBytesIn(view: StoreView, namespace: string): number {
     const { services, uses, changes, scaled, overlap, run } = release
     if (run) entries += run.intent.services.length + run.steps.length
     if (release.warnings) entries += Math.ceil(encode(release.warnings).length / entryBytes)
+    if (release.message) entries += Math.ceil(encode(release.message).length / entryBytes)
     if (run?.failure) entries += Math.ceil(encode(run.failure).length / entryBytes)
     entries += 8 + services.length + uses.length + changes.length + scaled.length + (overlap?.leaving.length ?? 0)
     for (const { digest, sizeBytes } of specsStoredBy(release)) specs.set(digest, sizeBytes)

@@ -6,7 +6,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Note } from '../../../../model/stacks/note.js'
 import type { Release } from '../../../../model/stacks/release.js'
@@ -54,12 +54,17 @@ export const releaseRunOps = {
   'release.step': operation(
     { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
     (draft, { at, service: id, error, warning, ...op }) => {
-      const release = requireAtStep(draft, op, at)
-      if (id !== undefined) rejectAfterStop(release.run)
-      const service = id !== undefined && { service: { id, specVersion: draft.tables.service(id)?.specVersion ?? 0 } }
+      const was = requireAtStep(draft, op, at)
+      if (id !== undefined) rejectAfterStop(was.run)
+      const written = id === undefined ? undefined : draft.tables.service(id)
+      const service = id !== undefined && { service: { id, specVersion: written?.specVersion ?? 0 } }
+      // The write has pinned the spec's image, and a rollback must restore that one.
+      const isKept = written && nextStep(was.run)?.type === 'write' && supports(draft.tables.cluster, 'submittedSpecs')
+      const release = isKept ? withStaged(draft, was, [written.spec]) : was
+      const result = { ...service, ...(isKept && { digest: measureSpec(written.spec).digest }) }
       const run = {
-        ...release.run,
-        results: [...release.run.results, { ...service, ...(error && { error }), ...(warning && { warning }) }],
+        ...was.run,
+        results: [...was.run.results, { ...result, ...(error && { error }), ...(warning && { warning }) }],
       }
       // A takeover stops a service so that its successor can have its volume or port. After the last step, keep only the specs
       // that undo a takeover, because a later release may inherit it.

@@ -6,7 +6,8 @@
 import { awaitsCompletion } from '../../../../model/spec/migration.js'
 import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { isMigrationStep } from '../../../../model/stacks/release-run.js'
+import type { Release } from '../../../../model/stacks/release.js'
+import { isMigrationStep, writtenBy } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
@@ -44,6 +45,19 @@ export function runsMigration(view: StoreView, task: Pick<Task, 'service'>): boo
 
 export function dependentsOf(view: StoreView, service: Service): readonly Service[] {
   return [...view.servicesIn(namespaceOf(service))].filter(({ spec }) => awaitsCompletion(spec, service.spec.name))
+}
+
+/** The release that has written the service's current version, or has retried it. */
+export function releaseBehind(
+  view: StoreView,
+  { id, spec: { name, labels }, namespace, specVersion }: Service,
+): Release | undefined {
+  const stack = labels?.[stackLabel]
+  const releases = stack === undefined ? [] : view.releasesOf({ stack, ...inNamespace(namespace) })
+  return releases.findLast(({ run }) => {
+    const written = run && writtenBy(run, 'write', 'retry').get(name)
+    return written?.id === id && written.specVersion === specVersion
+  })
 }
 
 /**

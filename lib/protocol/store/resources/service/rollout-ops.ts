@@ -22,6 +22,7 @@ import {
   type RetainedVersion,
   type RollbackCause,
   type Rollout,
+  requestedVersionOf,
   retainedVersionsMax,
   rolloutPhases,
 } from '../../../../model/tasks/rollout.js'
@@ -210,6 +211,8 @@ function withNewVersion(
     ...{ specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' },
     ...(canary && { canary }),
     ...(formerCanaries.length > 0 && { formerCanaries }),
+    // Only a restart comes without a new spec.
+    ...(resolved === undefined && supports(tables.cluster, 'submittedSpecs') && { restartOf: requestedVersionOf(was.rollout) }),
   }
   if (cause === undefined) return { ...next, kept, rollout }
   return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }

@@ -89,14 +89,16 @@ export const stopOps = {
   ),
 }
 
-/** A repeated stop cancels only a release that would start the service. */
+/** A stop cancels only a release that changes the service. A repeated stop cancels only one that would start it. */
 function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, stopped }: Service): void {
   const stack = labels?.[stackLabel]
   for (const release of stack === undefined ? [] : draft.tables.releasesOf({ stack, ...inNamespace(namespace) })) {
     const { run } = release
     // `run` is the leader's plan for the deploy. Without a next step, it has finished.
     if (run === undefined || nextStep(run) === undefined) continue
-    if (stopped === undefined || run.intent.services.some((each) => each.name === name && each.starts))
+    const { action, starts } = run.intent.services.find((each) => each.name === name) ?? {}
+    const isChanged = action === 'write' || action === 'prune' || run.takeovers.some((each) => each.name === name)
+    if (starts || (stopped === undefined && (isChanged || !supports(draft.tables.cluster, 'submittedSpecs'))))
       replaceRelease(draft, { ...release, run: { ...run, isCancelled: true, stoppedService: name } })
   }
 }
