@@ -26,7 +26,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { findService, transact } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import { resolveServiceOps } from '../../../protocol/store/resources/service/decide.js'
-import { preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
+import { preDeployJobOf, runningPreDeployOf } from '../../../protocol/store/resources/service/migrations.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { StoreView } from '../../../protocol/store/view.js'
@@ -134,13 +134,13 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const service = find(ref, context)
       const { id, spec } = service
       rejectOneOff(spec)
-      const wasCancelled = preDeployJobOf(view(), service)?.cancelled !== undefined
+      const wasPreDeploying = service.stopped === undefined && runningPreDeployOf(view(), service) !== undefined
       await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
       const stopped = present(id, context)
       // Makes the container engines count the stopped service's volumes as in use.
       await deps.features().offers.holdVolumes(id)
       // `cancelled` covers only the pre-deploy task of the current version.
-      const isCutShort = !wasCancelled && !stopped.cancelled && preDeployJobOf(view(), service)?.cancelled !== undefined
+      const isCutShort = wasPreDeploying && !stopped.cancelled
       const warning = `the stop has interrupted the pre-deploy task of an earlier version of ${spec.name}, and a start does not repeat it; check what it has left undone`
       return withWarnings(stopped, isCutShort ? [warning] : [])
     },

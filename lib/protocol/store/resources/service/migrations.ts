@@ -37,6 +37,13 @@ export function preDeployJobOf(view: StoreView, service: Service): Service | und
   return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
 }
 
+/** The service's pre-deploy job, if a stop would interrupt its task. */
+export function runningPreDeployOf(view: StoreView, service: Service): Service | undefined {
+  const job = preDeployJobOf(view, service)
+  const tasks = job === undefined ? [] : [...view.tasksOfService(job.id)]
+  return tasks.some((task) => task.node !== undefined && isMeantToRun(task) && !isTerminal(task.observed)) ? job : undefined
+}
+
 /** A pre-deploy task serves the same purpose as a migration. */
 export function runsMigration(view: StoreView, task: Pick<Task, 'service'>): boolean {
   const service = view.service(task.service)

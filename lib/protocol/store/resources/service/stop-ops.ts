@@ -11,14 +11,13 @@ import type { Service } from '../../../../model/spec/service.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
-import { isMeantToRun, isTerminal } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { replaceRelease } from '../release/run-ops.js'
 import { withReplicas } from './autoscale.js'
 import { specKey } from './keys.js'
-import { isUnfinishedMigration, preDeployJobOf } from './migrations.js'
+import { isUnfinishedMigration, runningPreDeployOf } from './migrations.js'
 import { serviceOf } from './ops.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
@@ -109,10 +108,8 @@ function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, s
  */
 function cancelPreDeploy(draft: StoreDraft, service: Service): void {
   const { tables, atMs } = draft
-  const job = supports(tables.cluster, 'cancelledRuns') ? preDeployJobOf(tables, service) : undefined
+  const job = supports(tables.cluster, 'cancelledRuns') ? runningPreDeployOf(tables, service) : undefined
   if (job === undefined) return
-  const tasks = [...tables.tasksOfService(job.id)]
-  if (!tasks.some((task) => task.node !== undefined && isMeantToRun(task) && !isTerminal(task.observed))) return
   const reason = 'the pre-deploy task was cancelled by a stop; to run it, deploy or update the service again'
   draft.write({ kind: 'service', key: job.id, record: asCancelled(job, reason, atMs) })
 }
