@@ -2,6 +2,7 @@
 import { createServer } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, isSkeinError } from 'skein'
+import { createToken } from './operator.mjs'
 
 const stack = 'app'
 const labels = { 'paas.tenant': 'true' }
@@ -54,8 +55,7 @@ export async function createPlatform(url, { domain, plan = smallPlan, leaveWithi
     const host = `${name}.${domain}`
     await admin.namespaces.create({ ...plan, name, labels, hosts: [host] })
     try {
-      const { key } = await admin.access.create({ name: 'owner', role: 'deployer', namespace: name })
-      return { host, token: key.slice('skein://'.length, key.lastIndexOf('@')) }
+      return { host, token: await createToken(admin, name) }
     } catch (error) {
       await admin.namespaces.remove(name)
       throw error

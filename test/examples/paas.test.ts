@@ -9,6 +9,7 @@ import { eventually, startPeer } from '../cluster/support.js'
 
 // Compiled to dist/test/examples/.
 const { createPlatform, smallPlan } = await import(new URL('../../../examples/paas/platform.mjs', import.meta.url).href)
+const { addUsage, resume, suspend } = await import(new URL('../../../examples/paas/operator.mjs', import.meta.url).href)
 
 t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothing else', async (t) => {
   const peer = await startPeer(t, { drivers: [processDriver()] })
@@ -24,7 +25,7 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
     return { status: response.status, ...((await response.json()) as { token?: string; lines?: { text: string }[] }) }
   }
 
-  const { token, ...ada } = await request('POST', '/tenants/ada')
+  let { token, ...ada } = await request('POST', '/tenants/ada')
   t.strictSame(ada, { status: 200, host: 'ada.paas.test' })
   const { token: other } = await request('POST', '/tenants/bob')
   for (const name of ['ada', 'default']) t.match(await request('POST', `/tenants/${name}`), { status: 409 })
@@ -48,6 +49,16 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   )
   t.match(await request('GET', '/logs/web', other), { status: 404 })
 
+  t.match(await addUsage(peer, 'bob'), { untilMs: Number, cpuSeconds: 0, memoryByteSeconds: 0, requests: 0 })
+  await t.rejects(suspend(peer, 'default'), /default is not a tenant/)
+  await suspend(peer, 'ada')
+  t.match(await peer.namespace('ada').services.get('app_web'), { running: 0, stopped: Object })
+  t.match(await request('PUT', '/app', token, file('')), { status: 401 }, 'a suspended tenant cannot start its app again')
+  t.match(await request('GET', '/logs/web', other), { status: 404 }, 'the other tenant keeps its key')
+  token = await resume(peer, 'ada')
+  await peer.namespace('ada').services.wait('app_web')
+  t.match(await request('GET', '/logs/web', token), { status: 200 })
+
   await peer.namespace('ada').kv.put('left', 'behind')
   const registry = createServer((_request, response) => response.end('{}'))
   t.teardown(() => void registry.close().closeAllConnections())
@@ -61,4 +72,19 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   )
   t.match(await request('GET', '/logs/web', token), { status: 401 })
   t.match(await request('GET', '/logs/web', other), { status: 404 }, 'the other tenant stays')
+})
+
+t.test('usage adds up over hours that overlap, and counts no step twice', async (t) => {
+  const step = (at: number, rates = {}) => ({ at: new Date(at * 10_000), ...rates })
+  const busy = { cpus: 0.5, memoryBytes: 100, requestsPerSecond: 2 }
+  const adminWith = (...points: object[]) => ({
+    namespaces: { list: async () => ({ items: [{ name: 'ada' }] }) },
+    namespace: () => ({ usage: { history: async () => ({ stepMs: 10_000, points }) } }),
+  })
+  const first = await addUsage(adminWith(step(1, busy), step(2, busy)), 'ada')
+  t.strictSame(first, { untilMs: 30_000, cpuSeconds: 10, memoryByteSeconds: 2_000, requests: 40 })
+  const later = adminWith(step(2, busy), step(3), step(4, busy))
+  const second = await addUsage(later, 'ada', first)
+  t.strictSame(second, { untilMs: 50_000, cpuSeconds: 15, memoryByteSeconds: 3_000, requests: 60 })
+  t.strictSame(await addUsage(later, 'ada', second), second)
 })
