@@ -21,7 +21,6 @@ import {
 } from '../../control/manager/problem-outcome.js'
 import { startGateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
-import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
@@ -74,15 +73,12 @@ function commonFields(service: Service, kind: 'rollout' | 'job' | 'tasks') {
   return { id: `${kind}/${service.id}`, kind, severity: 'warning', scope: namespaceOf(service), service: service.id } as const
 }
 
-/** The ids of the service's own dependencies that keep it from starting. */
+/** The ids of the services that keep this one from starting. */
 function blockersOf(view: ProblemContext['view'], service: Service): readonly string[] {
   const spec = view.spec(service.id, service.specVersion)
   const gate = spec && startGateOf(view, service, spec)
   if (gate === undefined || gate.state === 'open') return []
-  return (service.spec.dependsOn ?? [])
-    .map((each) => resolveDependency(each).service)
-    .filter((name) => gate.blockedBy?.includes(name))
-    .flatMap((name) => view.serviceByName(name, service.namespace)?.id ?? [])
+  return (gate.blockedBy ?? []).flatMap((name) => view.serviceByName(name, service.namespace)?.id ?? [])
 }
 
 function rolloutProblem(

@@ -29,10 +29,11 @@ export async function waitFor(
   const outcomes = detach ? latest.map((service) => ({ service, waited: undefined })) : await showWait(session, changed, kind)
   const addresses = await Promise.all(outcomes.map(({ service }) => services.addresses(service, session.call)))
   const texts = [
-    ...changed.flatMap(({ name, desired, stopped, job }) => {
+    ...changed.flatMap(({ name, running, desired, stopped, job }) => {
       if (stopped) return `${name} stays stopped; the count applies when it is started`
       if (!detach) return []
-      return job === undefined ? `${name} is scaling to ${desired}` : `${name} runs in the background`
+      if (job !== undefined) return `${name} runs in the background`
+      return running === desired ? `${name} is updated in the background` : `${name} is scaling to ${desired}`
     }),
     ...outcomes.flatMap(({ waited }) => (waited ? reachedText(waited) : [])),
     ...outcomes.flatMap(({ service }, index) => addressLines(service, addresses[index] ?? [])),
