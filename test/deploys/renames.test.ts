@@ -4,7 +4,7 @@
  * An image with the tag `bad` crashes.
  */
 import t from 'tap'
-import { onSite } from './site.js'
+import { fileOf, onSite } from './site.js'
 
 const prune = { prune: true }
 const update = { monitor: '1s', 'x-skein-skip-port-check': true }
@@ -142,6 +142,34 @@ t.test('a service stops before the service that it now depends on gets its volum
     t.strictSame(
       [...seen].filter((running) => /db.*web:v1/.test(running)),
       [],
+    )
+  }),
+)
+
+t.test('a rename succeeds at each moment of a rollback of the old service', (t) =>
+  onSite(1, async (site) => {
+    const { stacks } = site.client()
+    await stacks.deploy(fileOf({ db0: 'v0' }))
+    for (let round = 0; round < 12; round++) {
+      await stacks.deploy(fileOf({ [`db${round}`]: 'bad' }), { wait: false })
+      await site.sleep(round * 150)
+      t.match(await stacks.deploy(fileOf({ [`db${round + 1}`]: 'v0' }), prune), { removed: [`app_db${round}`] })
+    }
+  }),
+)
+
+t.test('takeFrom moves a domain in a namespace without ports, and publishes none', (t) =>
+  onSite(1, async (site) => {
+    await site.admin.namespaces.create({ name: 'shop', hosts: ['shop.test', 'new.test'] })
+    const { stacks, services } = site.admin.namespace('shop')
+    await stacks.deploy(stackOf({ web: routed() }, 'old'))
+    await stacks.deploy(stackOf({ web: routed({ 'x-skein-routes': [{ host: 'new.test', port: 80 }] }) }, 'new'))
+    const [{ spec, version }, { routes = [] }] = [await services.get('new_web'), (await services.get('old_web')).spec]
+    await services.replace('new_web', { ...spec, routes }, version, { takeFrom: ['old_web'] })
+    const [old, taker] = [await services.get('old_web'), await services.get('new_web')]
+    t.strictSame(
+      [taker.spec.routes, old.spec.routes ?? [], old.spec.ports?.filter(({ published }) => published) ?? []],
+      [routes, [], []],
     )
   }),
 )

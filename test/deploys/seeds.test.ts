@@ -14,7 +14,3 @@ t.test('the deploy that began last wins, and the stack matches its file', async 
   const endings = await raceSeeds(t, Number(only ?? 1), Number(only ?? 10))
   t.ok(only === undefined ? endings.has('overtaken') && endings.has('succeeded') : endings.size > 0)
 })
-
-t.test('a rename succeeds while the old service is being rolled back', async (t) => {
-  t.ok((await raceSeeds(t, 83, 83)).has('succeeded'))
-})

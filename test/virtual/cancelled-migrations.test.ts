@@ -161,16 +161,14 @@ function shopWithJob(version: number) {
   })
 }
 
-t.test('a rollback warns if its target was superseded during its migration', async (t) => {
+t.test('a rollback to a release that was superseded during its migration restores its held services too', async (t) => {
   const { client, log } = await startRecordingCluster(t)
   await client.stacks.deploy(shopWithJob(1))
   const superseded = resultCodeOf(client.stacks.deploy(shopWithJob(2)))
   await eventually('the migration runs', async () => log.includes('+m2'))
   await Promise.all([client.stacks.deploy(shopWithJob(3)), superseded])
-  const messages: string[] = []
-  const onWarning = (text: string): void => void (text.includes('did not finish') && messages.push(text))
-  for (const to of [1, 2]) await client.stacks.rollback('shop', { to, onWarning })
-  t.match(messages, { length: 1, 0: /^release 2 did not finish/ })
+  await client.stacks.rollback('shop', { to: 2 })
+  t.strictSame((await client.services.get('shop_web')).spec.task.command, ['serve', 'v2'])
 })
 
 t.test('a restore interrupts the release that was waiting for its migration', async (t) => {

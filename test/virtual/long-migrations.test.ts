@@ -164,7 +164,7 @@ t.test('a deploy that times out during its migration explains what happens next,
   await eventually('the second version serves', async () => serving.has(2))
   await pass(1_000)
   notes.length = 0
-  await t.rejects(peer.stacks.follow('shop', { onProgress }), { message: /timed out, so nothing more is stopped or pruned/ })
+  t.match(await peer.stacks.follow('shop', { onProgress }), { converged: true, warnings: [{ why: /shop_old: not removed/ }] })
   t.notMatch(notes.join(), /waiting for the migration/)
 })
 

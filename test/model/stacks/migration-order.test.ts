@@ -115,3 +115,25 @@ t.test('changes that an operator makes meanwhile are merged into a held spec, an
   ] as const)
     t.strictSame(withChangesOnTop(held, spec({}), now), { spec: merged, overridden })
 })
+
+t.test("an operator's routes are merged into a held spec without a way around its new access rules", async (t) => {
+  const spec = (routes: readonly object[]) => ({ name: 'web', task: { image: 'app' }, routes }) as ServiceSpec
+  const [site, www, office] = [{ host: 'a.test' }, { host: 'www.a.test' }, { allow: ['10.0.0.0/8'] }]
+  const [locked, admin] = [
+    { ...site, ...office },
+    { path: '/admin', ...office },
+  ]
+  // Columns: the deploy's routes, the operator's routes, and the expected merge. Both sides started from `[site]`.
+  for (const [held, now, merged] of [
+    [[locked], [site, www], [locked, { ...www, ...office }]],
+    [[locked], [www], [{ ...www, ...office }]],
+    [[locked], [{ ...site, port: 81 }], [{ ...locked, port: 81 }]],
+    [[locked], [{ ...site, allow: ['192.0.2.0/24'] }], [{ ...site, allow: ['192.0.2.0/24'] }]],
+    [
+      [site, { ...site, ...admin }],
+      [site, www],
+      [site, { ...site, ...admin }, www, { ...www, ...admin }],
+    ],
+  ] as const)
+    t.strictSame(withChangesOnTop(spec(held), spec([site]), spec(now)).spec.routes, merged)
+})

@@ -54,17 +54,19 @@ export function dependentsOf(view: StoreView, service: Service): readonly Servic
   return [...view.servicesIn(namespaceOf(service))].filter(({ spec }) => awaitsCompletion(spec, service.spec.name))
 }
 
-/** The release that has written the service's current version, or has retried it. */
+/**
+ * The release that has written the service's current version, or has retried it. Until that release succeeds, a later version
+ * stands in for its own, because a restart or an update is the way to end a hung migration.
+ */
 export function releaseBehind(
   view: StoreView,
   { id, spec: { name, labels }, namespace, specVersion }: Service,
 ): Release | undefined {
   const stack = labels?.[stackLabel]
   const releases = stack === undefined ? [] : view.releasesOf({ stack, ...inNamespace(namespace) })
-  return releases.findLast(({ run }) => {
-    const written = run && writtenBy(run, 'write', 'retry').get(name)
-    return written?.id === id && written.specVersion === specVersion
-  })
+  const writtenIn = ({ run }: Release) => run && writtenBy(run, 'write', 'retry').get(name)
+  const last = releases.findLast((each) => writtenIn(each)?.id === id)
+  return last && (writtenIn(last)?.specVersion === specVersion || last.outcome !== 'succeeded') ? last : undefined
 }
 
 /**

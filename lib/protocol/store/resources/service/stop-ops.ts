@@ -96,7 +96,7 @@ function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, s
     // `run` is the leader's plan for the deploy. Without a next step, it has finished.
     if (run === undefined || nextStep(run) === undefined) continue
     const { action, starts } = run.intent.services.find((each) => each.name === name) ?? {}
-    const isChanged = action === 'write' || action === 'prune' || run.takeovers.some((each) => each.name === name)
+    const isChanged = action === 'write' || run.takeovers.some((each) => each.name === name)
     if (starts || (stopped === undefined && (isChanged || !supports(draft.tables.cluster, 'submittedSpecs'))))
       replaceRelease(draft, { ...release, run: { ...run, isCancelled: true, stoppedService: name } })
   }
