@@ -58,6 +58,30 @@ for (const [name, disturb] of Object.entries<(peer: Peer) => Promise<unknown>>({
     t.strictSame([await second, await releaseOutcomesOf(peer), serving.has(2)], ['succeeds', ['succeeded', 'succeeded'], true])
   })
 
+for (const [name, disturb] of Object.entries<(peer: Peer) => Promise<unknown>>({
+  'a restart of its finished migration': ({ services }) => services.restart('shop_migrate'),
+  'a stop of its finished migration': ({ services }) => services.stop('shop_migrate'),
+  'a stop of a new service that has worked': ({ services }) => services.stop('shop_db'),
+}))
+  t.test(`the call and the history agree after ${name}`, async (t) => {
+    const { peer, deploy, serving } = await startShop(t, migrationMs)
+    await deploy(1, job, {}, old)
+    const second = resultCodeOf(deploy(2, job, { prune: true }, { db: inline('serve3') }))
+    await eventually('the second version is on trial', async () => serving.has(2))
+    await disturb(peer)
+    t.strictSame([await second, await releaseOutcomesOf(peer)], ['succeeds', ['succeeded', 'succeeded']])
+  })
+
+t.test('a deploy of one service is a target for a rollback once the others have come up', async (t) => {
+  const { peer, deploy } = await startShop(t, migrationMs)
+  await deploy(1, job, {}, old)
+  await deploy(2, job, { wait: false }, { ...old, report: undefined })
+  await deploy(2, job, { services: ['old'] }, { old: inline('serve3') })
+  await pass(60_000)
+  await deploy(3)
+  t.match(await peer.stacks.planRollback('shop'), { rollbackTo: 3 })
+})
+
 t.test("an operator's update does not wait for the migration of a release, and says so", async (t) => {
   const { peer, deploy, serving, log } = await startShop(t, 600_000)
   await deploy(1)

@@ -65,7 +65,7 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClien
           'acceptsPause',
           'awaitsRun',
           'awaitsProof',
-          'isBystander',
+          'inRelease',
         ])
       return followCopies(deps, new Map(goals.map((goal) => [copyInput(goal), goal])), copyInput(o))
     },

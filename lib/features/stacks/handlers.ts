@@ -105,7 +105,8 @@ export function releaseHandlers(
     // `isSound` says whether a rollback may return to this partial release by default. That needs the unselected services to work
     // and to exist, because such a rollback would remove the missing ones.
     const isSound = !lacksServices && haveSucceeded(view(), rest, nowMs)
-    await submit([{ ...op, replaced, partial: { selection, isSound } }], context)
+    const awaitsOthers = !isSound && !lacksServices && supports(view().cluster, 'submittedSpecs')
+    await submit([{ ...op, replaced, partial: { selection, isSound, ...(awaitsOthers && { awaitsOthers }) } }], context)
   }
   return {
     'stacks.history': async ({ stack }, context) => {

@@ -13,7 +13,7 @@ import { supports } from '../../model/capabilities.js'
 import { truncateEventText } from '../../model/event.js'
 import type { Service } from '../../model/spec/service.js'
 import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
-import { awaitedVersions, hasWrittenAll, isBystander, nextStep } from '../../model/stacks/release-run.js'
+import { awaitedVersions, hasWrittenAll, isBystander, nextStep, writtenBy } from '../../model/stacks/release-run.js'
 import { isProven, isUnderWay, requestedVersionOf } from '../../model/tasks/rollout.js'
 import { overtakingOf } from '../../protocol/store/resources/release/fence-ops.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
@@ -38,7 +38,10 @@ export function finalReleaseResult(
   const { code, ...result } =
     evaluated.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : evaluated
   // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
-  const isRestorable = result.outcome !== 'succeeded' && hasRestoredServices(view, release, nowMs)
+  const isRestorable =
+    result.outcome === 'succeeded'
+      ? release.awaitsOthers && haveSucceeded(view, release.services, nowMs)
+      : hasRestoredServices(view, release, nowMs)
   if (!supports(view.cluster, 'releaseResults')) return isRestorable ? { outcome: 'succeeded', reason: '' } : result
   return { ...result, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
 }
@@ -82,10 +85,14 @@ type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'> & { readonly isBys
 /** The versions that must work for the release to succeed. */
 function versionsOf(view: StoreView, { run, services, selection }: Release): readonly (VersionRef & { readonly name: string })[] {
   if (run === undefined) return services.filter(({ name }) => selection?.includes(name) ?? true)
+  const written = writtenBy(run, 'write', 'retry')
+  // A migration that has passed did so in a version that has worked since its write, whatever a later run does.
+  const passedVersionOf = (name: string, service: Service | undefined): number =>
+    workedVersionsOf(service).find((each) => each >= (written.get(name)?.specVersion ?? Infinity)) ?? service?.specVersion ?? 0
   const awaited = Array.from(awaitedVersions(run.intent, run), ([name, { id, specVersion }]) => ({
     name,
     id,
-    specVersion: specVersion ?? view.service(id)?.specVersion ?? 0,
+    specVersion: specVersion ?? passedVersionOf(name, view.service(id)),
     isBystander: isBystander(run.intent, name),
   }))
   // No call waits for a stopped service, but its version may never have run.
@@ -93,6 +100,12 @@ function versionsOf(view: StoreView, { run, services, selection }: Release): rea
     ...awaited,
     ...run.intent.services.flatMap(({ name, found, staysStopped }) => (found && staysStopped ? { ...found, name } : [])),
   ]
+}
+
+/** The replaced versions that have run healthy, and those of a job that have run to success. */
+function workedVersionsOf({ kept = [], runs = [] }: Partial<Service> = {}): readonly number[] {
+  const worked = [...kept.filter(({ verdict }) => verdict === 'good'), ...runs.filter(({ state }) => state === 'succeeded')]
+  return worked.map(({ specVersion }) => specVersion)
 }
 
 function evaluate(view: StoreView, release: Release, nowMs: number, moment: Moment): ReleaseResult {
@@ -151,6 +164,7 @@ function failureReason(view: StoreView, { id, specVersion }: VersionRef): string
 function stateOf(view: StoreView, { id, specVersion, isBystander }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
   const service = view.service(id)
   if (service === undefined) return 'superseded'
+  if (workedVersionsOf(service).includes(specVersion)) return 'succeeded'
   // A later version has replaced it. Use the verdict in the service's version history (`kept`), if there is one.
   if ((service.rollout?.specVersion ?? 0) > specVersion) {
     const { verdict } = service.kept?.find((version) => version.specVersion >= specVersion) ?? {}

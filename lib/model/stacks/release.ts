@@ -76,6 +76,8 @@ export interface Release extends InNamespace {
    * False: a service outside the `selection` was missing, or had not succeeded.
    */
   readonly isRestorable?: boolean
+  /** The release becomes restorable if the services outside the `selection` succeed before the next. Needs `submittedSpecs`. */
+  readonly awaitsOthers?: true
   /** The client's warnings, up to `warningBytesMax`, and the number of those that did not fit. */
   readonly warnings?: readonly Note[]
   readonly warningsOmitted?: number

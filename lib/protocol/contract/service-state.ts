@@ -41,8 +41,11 @@ export interface Service extends Meta {
   readonly ready?: number
   /** The service has `autoscale.min: 0` and no replica. The next request or connection wakes it. */
   readonly asleep?: true
-  /** Set while the service is stopped: by whom, and since when. `desired` is then 0, and the spec keeps the count. */
-  readonly stopped?: { readonly by: string; readonly at: Date }
+  /**
+   * Set while the service is stopped: by whom, since when, and whether its version had run healthy. `desired` is then 0, and the
+   * spec keeps the count.
+   */
+  readonly stopped?: { readonly by: string; readonly at: Date; readonly hasWorked?: true }
   /** The service's migration run or pre-deploy task was cancelled. It runs again only after a deploy or a restart. */
   readonly cancelled?: true
   /** Only with `spec.autoscale`. `desired` is the count that it has chosen. */

@@ -161,8 +161,8 @@ export type Goal =
       readonly awaitsRun?: boolean | undefined
       /** New tasks must run for the whole of `update.monitorMs`, even outside a rollout or with a short timeout. */
       readonly awaitsProof?: boolean | undefined
-      /** @internal A stack deploy has not changed the service. The wait ends if somebody else changes or stops it. */
-      readonly isBystander?: boolean | undefined
+      /** @internal For a stack deploy, which does not fail for what others do to a service that it has seen to work. */
+      readonly inRelease?: 'awaited' | 'bystander' | undefined
     }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }

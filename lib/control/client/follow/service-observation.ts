@@ -42,7 +42,7 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
   // `acceptsPause`: while the rollout is paused, tasks of any version count. `awaitsRun`: wait for one run of a scheduled job.
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
   const stopped = stoppedError(service)
-  if (goal.isBystander && (stopped !== undefined || rolloutInterruptionOf(service, awaited) === 'superseded'))
+  if (isDoneInRelease(goal, service))
     return { checked: { ...progressOfService(service, tasks), isReached: true, onTrial: [] }, failure: undefined }
   // A job that has done its work needs no task.
   if (stopped !== undefined && service.job?.state !== 'succeeded')
@@ -56,6 +56,13 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
   const checked = withNetworkProblem(service, inRollout)
   const failure = await failureOf(caller, service, tasks, { awaited, exhausted: checked.exhausted })
   return { checked, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
+}
+
+/** True if a stack deploy no longer depends on a service that somebody else has stopped or changed. */
+function isDoneInRelease({ inRelease, specVersion }: ServiceObservation['goal'], service: Service): boolean {
+  const interruption = rolloutInterruptionOf(service, specVersion)
+  if (inRelease === 'bystander') return service.stopped !== undefined || interruption === 'superseded'
+  return inRelease === 'awaited' && service.stopped?.hasWorked === true && interruption === undefined
 }
 
 /** A service with a network problem has not converged, although tasks that cannot reach each other may all look healthy. */

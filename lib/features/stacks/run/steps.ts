@@ -102,7 +102,7 @@ export function goalsOf(intent: ReleaseIntent<unknown>, run: RunProgress): (serv
     return {
       ...goal,
       ...(specVersion !== undefined && { specVersion }),
-      ...(isBystander(intent, service.name) && { isBystander: true }),
+      inRelease: isBystander(intent, service.name) ? 'bystander' : 'awaited',
     }
   }
 }

@@ -15,6 +15,7 @@ import type { Service as ServiceRecord } from '../../../../model/spec/service.js
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
+import { isProven } from '../../../../model/tasks/rollout.js'
 import { isTerminal, type Task as TaskRecord, taskId, taskStateRank } from '../../../../model/tasks/task.js'
 import { taskStatus, taskText } from '../../../../model/tasks/task-status.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
@@ -92,7 +93,7 @@ export function presentService(view: StoreView, service: ServiceRecord, isSilent
     ...(service.rebalance && presentRebalance(service.rebalance)),
     ...(service.shortage && { shortage: service.shortage }),
     ...(service.autoscaled && !stop && presentScaling(service.autoscaled)),
-    ...(stop && { stopped: { by: stop.by, at: new Date(stop.atMs) } }),
+    ...(stop && { stopped: { by: stop.by, at: new Date(stop.atMs), ...(isProven(service) && { hasWorked: true }) } }),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     ...(cancelled && { cancelled: true, why: cancelled.why ?? '' }),
     ...(networkProblem && { networkProblem, why: networkProblem }),

@@ -77,7 +77,7 @@ export const releaseOps = {
          * Set if only the services in `selection` are deployed. `isSound` means that the other services exist, and have
          * succeeded.
          */
-        partial: optional(object({ selection: array(string), isSound: boolean })),
+        partial: optional(object({ selection: array(string), isSound: boolean, awaitsOthers: optional(boolean) })),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
         // The quota that the deploy will free by pruning or shrinking services, and may use in advance.
@@ -116,6 +116,7 @@ export const releaseOps = {
         ...(request !== undefined && { request }),
         ...(message !== undefined && { message }),
         ...(partial && { selection: partial.selection, ...(!partial.isSound && { isRestorable: false }) }),
+        ...(partial?.awaitsOthers && { awaitsOthers: partial.awaitsOthers }),
       }
       const all = [...closed, next]
       const isRetained = (each: Release, at: number): boolean => at >= all.length - releasesRetained || isIndispensable(each, all)
@@ -126,6 +127,7 @@ export const releaseOps = {
     },
     (op) =>
       (op.message === undefined ? undefined : { what: 'the message of a release', level: levelFor('releaseMessages') }) ??
+      (op.partial?.awaitsOthers ? { what: 'a late verdict on a release', level: levelFor('submittedSpecs') } : undefined) ??
       (op.partial && { what: 'a deploy of selected services', level: levelFor('retainedServices') }) ??
       levelForVerdict(op.replaced) ??
       (op.request === undefined

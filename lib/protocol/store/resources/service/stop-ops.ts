@@ -8,9 +8,9 @@ import { boolean, natural, string } from '../../../../base/wire/decode.js'
 import { levelFor, supports } from '../../../../model/capabilities.js'
 import { minReplicasAwake } from '../../../../model/spec/autoscale.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { nextStep } from '../../../../model/stacks/release-run.js'
+import { hasUpdatesLeft, nextStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { isUnderWay } from '../../../../model/tasks/rollout.js'
+import { isProven, isUnderWay } from '../../../../model/tasks/rollout.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -88,16 +88,23 @@ export const stopOps = {
   ),
 }
 
-/** A stop cancels only a release that changes the service. A repeated stop cancels only one that would start it. */
-function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, stopped }: Service): void {
+/**
+ * A stop cancels a release that changes the service, unless all its specs are written and this one has worked. A repeated stop
+ * cancels only a release that would start the service.
+ */
+function cancelRelease(draft: StoreDraft, service: Service): void {
+  const { spec, specVersion, namespace, stopped, runs } = service
+  const { name, labels } = spec
+  const hasWorked = isProven(service) || runs?.some((each) => each.specVersion === specVersion && each.state === 'succeeded')
   const stack = labels?.[stackLabel]
   for (const release of stack === undefined ? [] : draft.tables.releasesOf({ stack, ...inNamespace(namespace) })) {
     const { run } = release
     // `run` is the leader's plan for the deploy. Without a next step, it has finished.
     if (run === undefined || nextStep(run) === undefined) continue
     const { action, starts } = run.intent.services.find((each) => each.name === name) ?? {}
-    const isChanged = action === 'write' || run.takeovers.some((each) => each.name === name)
-    if (starts || (stopped === undefined && (isChanged || !supports(draft.tables.cluster, 'submittedSpecs'))))
+    const isDone = !hasUpdatesLeft(run) && hasWorked
+    const isAwaited = (action === 'write' && !isDone) || run.takeovers.some((each) => each.name === name)
+    if (starts || (stopped === undefined && (isAwaited || !supports(draft.tables.cluster, 'submittedSpecs'))))
       replaceRelease(draft, { ...release, run: { ...run, isCancelled: true, stoppedService: name } })
   }
 }
