@@ -129,6 +129,7 @@ t.test('a release with the untried version of a stopped service is not a target 
   await deploy(1, job, { wait: false }, { ...nowhere, ...old })
   await peer.stacks.stop('shop', { services: ['web'] })
   await deploy(1, job, { prune: true }, nowhere)
+  t.equal((await releaseOutcomesOf(peer)).at(-1), 'succeeded', 'the history agrees with the call')
   await deploy(3, job, { start: true })
   t.match(await peer.stacks.planRollback('shop'), { rollbackTo: 1 })
 })

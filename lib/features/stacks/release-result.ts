@@ -37,13 +37,19 @@ export function finalReleaseResult(
   const evaluated = evaluate(view, release, nowMs, 'closing')
   const { code, ...result } =
     evaluated.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : evaluated
-  // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
-  const isRestorable =
-    result.outcome === 'succeeded'
-      ? release.awaitsOthers && haveSucceeded(view, release.services, nowMs)
-      : hasRestoredServices(view, release, nowMs)
+  const isRestorable = isRestorableNow(view, release, result.outcome, nowMs)
   if (!supports(view.cluster, 'releaseResults')) return isRestorable ? { outcome: 'succeeded', reason: '' } : result
-  return { ...result, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
+  return { ...result, ...(code !== undefined && { code }), ...(isRestorable !== undefined && { isRestorable }) }
+}
+
+/** Whether a rollback may return to the release by default. Undefined if its record already says so. */
+function isRestorableNow(view: StoreView, release: Release, outcome: ReleaseOutcome, nowMs: number): boolean | undefined {
+  // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
+  if (outcome !== 'succeeded') return hasRestoredServices(view, release, nowMs) || undefined
+  // The outcome does not cover a service that stays stopped, whose version may never have run.
+  const stopped = release.run?.intent.services.flatMap(({ found, staysStopped }) => (found && staysStopped ? found : [])) ?? []
+  if (stopped.some((each) => view.service(each.id) && stateOf(view, each, nowMs, 'closing') !== 'succeeded')) return false
+  return (release.awaitsOthers && haveSucceeded(view, release.services, nowMs)) || undefined
 }
 
 /** True once all specs of the release are stored, so that its outcome depends only on whether they work. */
@@ -89,17 +95,12 @@ function versionsOf(view: StoreView, { run, services, selection }: Release): rea
   // A migration that has passed did so in a version that has worked since its write, whatever a later run does.
   const passedVersionOf = (name: string, service: Service | undefined): number =>
     workedVersionsOf(service).find((each) => each >= (written.get(name)?.specVersion ?? Infinity)) ?? service?.specVersion ?? 0
-  const awaited = Array.from(awaitedVersions(run.intent, run), ([name, { id, specVersion }]) => ({
+  return Array.from(awaitedVersions(run.intent, run), ([name, { id, specVersion }]) => ({
     name,
     id,
     specVersion: specVersion ?? passedVersionOf(name, view.service(id)),
     isBystander: isBystander(run.intent, name),
   }))
-  // No call waits for a stopped service, but its version may never have run.
-  return [
-    ...awaited,
-    ...run.intent.services.flatMap(({ name, found, staysStopped }) => (found && staysStopped ? { ...found, name } : [])),
-  ]
 }
 
 /** The replaced versions that have run healthy, and those of a job that have run to success. */

@@ -73,7 +73,7 @@ export interface Release extends InNamespace {
   readonly code?: string
   /**
    * Overrides the outcome. True: a rollback has restored its services, and only the rerun of a migration has not succeeded.
-   * False: a service outside the `selection` was missing, or had not succeeded.
+   * False: a service that is stopped or outside the `selection` was missing, or had not succeeded.
    */
   readonly isRestorable?: boolean
   /** The release becomes restorable if the services outside the `selection` succeed before the next. Needs `submittedSpecs`. */

@@ -86,7 +86,9 @@ export async function runOnLeader(
     throw error
   })
   // A leader of an earlier release would not check whether the version of a stopped service has ever worked.
-  if (record.result().converged && !intent.services.some(({ staysStopped }) => staysStopped)) await release.askForVerdict()
+  const hasStopped = intent.services.some(({ staysStopped }) => staysStopped)
+  const mayAsk = !hasStopped || supports(await levelOfCluster(flow, flow.call).catch(() => 0), 'submittedSpecs')
+  if (record.result().converged && mayAsk) await release.askForVerdict()
 }
 
 /** The first batch is sent with the submission, and is empty if the first spec alone is too large for that. */
