@@ -40,6 +40,6 @@ export function holdsVolumeOrHostPort(task: ResolvedServiceSpec['task']): boolea
 }
 
 /** True if the task can write to storage that outlives it. */
-function hasOwnVolume({ mounts = [] }: ResolvedServiceSpec['task']): boolean {
+export function hasOwnVolume({ mounts = [] }: ResolvedServiceSpec['task']): boolean {
   return mounts.some((mount) => mount.type !== 'tmpfs' && mount.source !== undefined && mount.readOnly !== true)
 }

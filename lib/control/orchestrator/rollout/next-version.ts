@@ -4,7 +4,9 @@
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
+import { hasOwnVolume } from '../../../model/tasks/update-order.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
+import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
@@ -131,12 +133,20 @@ export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
 }
 
 /**
- * While the new version is being tried in other slots, returns the good version that this slot already has. Otherwise undefined.
+ * While the new version is being tried in other slots, returns the good version that this slot already has. A slot that a
+ * superseded rollout has left on an unproven version returns to the last good one, unless it has data. Otherwise undefined.
  */
 function versionDuringTrial(context: RolloutContext, slot: number, tasks: readonly Task[]): number | undefined {
   const { view, trial, freshness, ranking } = context
   const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, tasks)
-  return holder && !freshness.isCurrent(holder) && ranking.isGood(holder.specVersion) ? holder.specVersion : undefined
+  if (holder === undefined || freshness.isCurrent(holder)) return undefined
+  if (ranking.isGood(holder.specVersion)) return holder.specVersion
+  return trial?.isActive && !hasData(context, holder) ? lastGood(context.service.kept)?.specVersion : undefined
+}
+
+function hasData({ view, service }: RolloutContext, { specVersion }: Task): boolean {
+  const { task } = view.spec(service.id, specVersion) ?? {}
+  return task === undefined || hasOwnVolume(task) || mayHaveImageData(view, service, specVersion)
 }
 
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */

@@ -27,6 +27,7 @@ import { crashIn, deadlineOf, isRepeating, missedDeadline, nameOf, type RolloutF
 import { attemptEndMs, versionFor } from './next-version.js'
 import { type PolicyCounts, placementMs, settleMs } from './policy.js'
 import type { RestingSlots } from './resting.js'
+import { placedAfterReturnMs } from './trial-slots.js'
 
 /** A rollout names the node whose report it has awaited for this long. */
 const reportMs = 3_000
@@ -303,7 +304,9 @@ export class SlotSummary implements PolicyCounts {
   /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
   #wasUnplacedAnyway({ slot }: SlotState): boolean {
     const { view } = this.#context
-    if (this.#rollout === undefined || lacksNode(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
+    if (this.#rollout === undefined) return true
+    if (this.waitsUntil(placedAfterReturnMs(view, slot.tasks))) return false
+    if (lacksNode(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
     // Another slot's successor may have taken the capacity of a crashed task, and then lost the node that it would have freed.
     const last = lastPlaced(slot.tasks)
     if (last === undefined || last.specVersion >= this.#rollout.specVersion || !endedByItself(last)) return false

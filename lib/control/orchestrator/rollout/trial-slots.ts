@@ -7,12 +7,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { supports } from '../../../model/capabilities.js'
 import type { Service } from '../../../model/spec/service.js'
-import type { Rollout } from '../../../model/tasks/rollout.js'
+import { lastGood, type Rollout } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../../../protocol/store/view.js'
-import { lacksNode, lostCapacityEarlier } from '../../../scheduler/index.js'
+import { lacksNode, lastPlaced, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { holderOf, viableTasks } from '../slots.js'
 import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
@@ -42,15 +42,25 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
   let isActive = slots.size > 0
   const lowest = lowestSlotOf(view, id)
   const candidates: number[] = []
+  const preferred: number[] = []
+  let isLooping = false
   yield* inSteps(new Set([lowest, ...taskCounts.unsteady.unordered]), (slot) => {
     const tasks = [...view.tasksOfSlot(id, slot)].filter(({ desired }) => desired !== 'remove')
     if (tasks.length === 0) return
     if (triesVersion(view, rollout, slot, tasks)) {
       slots.add(slot)
       isActive ||= !findsNoNode(context, tasks)
-    } else if (isDownOnOldVersion(view, rollout, tasks) && (slot === lowest || !wasInterrupted(context, tasks)))
+      return
+    }
+    if (holdsUnprovenVersion(context, tasks) || isAboutToTry(context, tasks)) preferred.push(slot)
+    if (isDownOnOldVersion(view, rollout, tasks) && (slot === lowest || !wasInterrupted(context, tasks))) {
       candidates.push(slot)
+      isLooping ||= !preferred.includes(slot) && tasks.slice(-3).filter(endedByOwnFault).length > 1
+    }
   })
+  // A slot that is leaving the good version anyway has the least to lose, unless the good version keeps failing too.
+  const first = candidates.find((slot) => preferred.includes(slot)) ?? preferred[0]
+  if (!isActive && first !== undefined && candidates.length > 0 && !isLooping) return { slots: slots.add(first), isActive: true }
   // The new version may be the fix for slots that are down, so they all get it unless another slot is trying it.
   if (!isActive) for (const slot of candidates) slots.add(slot)
   return { slots, isActive }
@@ -88,7 +98,28 @@ function triesVersion(view: StoreView, { specVersion, trialSlots }: Rollout, slo
 function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): boolean {
   const last = tasks.findLast(isMeantToRun)
   if (last === undefined || last.node !== undefined || nowMs < last.createdAtMs + placementMs) return false
+  // Without any ready node, no other slot could do better.
+  if (nowMs < placedAfterReturnMs(view, tasks) || ![...view.nodes()].some(({ state }) => state === 'ready')) return false
   return lacksNode(view, tasks) || lostCapacityEarlier(view, tasks)
+}
+
+/** Until when the scheduler may be about to place a slot's task, because the slot's last node has just become ready. */
+export function placedAfterReturnMs(view: StoreView, tasks: readonly Task[]): number {
+  const node = view.node(lastPlaced(tasks)?.node ?? '')
+  return node?.state === 'ready' ? node.stateAtMs + placementMs : 0
+}
+
+/** True if a superseded rollout has left an unproven version in the slot, on a node that can try the next one. */
+function holdsUnprovenVersion({ view, service, ranking }: RolloutContext, tasks: readonly Task[]): boolean {
+  const holder = lastGood(service.kept) && holderOf(view, tasks)
+  return holder?.node !== undefined && !ranking.isGood(holder.specVersion) && ranking.uncertaintyOf(holder) === undefined
+}
+
+/** True if a start-first successor waits for the scheduler. It starts as soon as it has a node. */
+function isAboutToTry({ service, nowMs }: RolloutContext, tasks: readonly Task[]): boolean {
+  const last = tasks.findLast(isMeantToRun)
+  const isNew = last?.specVersion === service.specVersion && nowMs < last.createdAtMs + placementMs
+  return isNew && last.desired === 'running' && tasks.some(isServing)
 }
 
 function isDownOnOldVersion(view: StoreView, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
