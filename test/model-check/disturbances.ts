@@ -21,13 +21,18 @@ import { levelOf, ownSoftware } from '../../lib/model/level.js'
 import type { Node } from '../../lib/model/nodes/node.js'
 import { openCanaryOf } from '../../lib/model/tasks/canary.js'
 import { isMeantToRun, type Task, taskId } from '../../lib/model/tasks/task.js'
+import { downSlots } from './outages.js'
 import { migrationId, type State, webId } from './state.js'
-import { engineLost, hasStarted, ms, nextReport, report } from './workers.js'
+import { engineLost, hasStarted, ms, nextReport, peerRestarted, report } from './workers.js'
 
 /** The effect of each action on the state. A node argument arrives as the node's id. */
 export const disturbances = {
   deploy(s, kind) {
+    s.set({ downAtDeploy: downSlots(s) })
     const command = [`${kind}${s.service.specVersion + 1}`]
+    // A host that is lost, but not yet marked as down, may get a task of the new version.
+    const unnoticed = [...s.tables.nodes()].filter(({ id, state }) => s.environment.lost[id] !== undefined && state !== 'down')
+    s.set({ blamed: [...s.environment.blamed, ...unnoticed.flatMap(() => command)] })
     for (const { id, spec: was } of [...s.tables.services()]) {
       const spec = { ...was, task: { ...was.task, command } }
       s.apply({ op: 'service.update', id, spec }, ...redeployOps(s.tables, id, spec))
@@ -76,7 +81,7 @@ export const disturbances = {
   /** The peer returns at once, without its tasks. */
   reboot(s, node) {
     blame(s, node)
-    for (const task of tasksOn(s, node).filter(hasStarted)) s.observe(task, 'failed', 'the peer restarted')
+    for (const task of tasksOn(s, node).filter(hasStarted)) s.observe(task, 'failed', peerRestarted)
     back(s, node)
   },
   /** The host shuts down gracefully, and stays off until the action `back`. */

@@ -127,7 +127,7 @@ function hashOf(s: State, { isExact }: SearchOptions): string {
     (hasEnded(service.rollout) ? undefined : service.rollout) ?? {}
   const parts = [
     [version(service), s.replicas, !service.kept, !service.stopped, s.tables.cluster?.level, age(environment.electedAtMs)],
-    [phase, done, failed, age(stuckSinceMs), age(phaseAtMs), done === 0 && trialSlots, canary?.stage],
+    [phase, done, failed, age(stuckSinceMs), age(phaseAtMs), done === 0 && [trialSlots, environment.downAtDeploy], canary?.stage],
     [tasksOn(undefined), isExact ? nodes : nodes.sort()],
   ]
   return JSON.stringify(parts)

@@ -48,6 +48,10 @@ export interface ModelEnvironment {
   readonly excusedSlots: readonly string[]
   /** How the migration of each program has ended. */
   readonly migrations: By<'complete' | 'cancelled'>
+  /** Since when a slot has been down without an excuse, by its number. */
+  readonly downSince: By<number>
+  /** The slots that were down when the last deploy came. */
+  readonly downAtDeploy: readonly number[]
   /** Set until the workers have registered with a new leader. */
   readonly electedAtMs: number | undefined
   /** When the planners want to run again. */
@@ -67,7 +71,7 @@ export class State {
   readonly tables: Tables
   nowMs: number
   environment: ModelEnvironment = {
-    ...{ lost: {}, away: {}, rejecting: {}, gaps: {}, migrations: {} },
+    ...{ lost: {}, away: {}, rejecting: {}, gaps: {}, migrations: {}, downSince: {}, downAtDeploy: [] },
     ...{ passed: [], good: ['good1'], blamed: [], excusedSlots: [], electedAtMs: undefined, wakeAtMs: 0, history: [] },
   }
   /** Counts the commands that do more than record a rollout's step. */

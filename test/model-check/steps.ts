@@ -15,6 +15,7 @@ import { taskId } from '../../lib/model/tasks/task.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
 import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { disturbances } from './disturbances.js'
+import { checkOutages, recordOutages } from './outages.js'
 import { checkDecision, checkState, checkWait, recordPassed } from './properties.js'
 import type { Scope } from './scopes.js'
 import { RejectionViolation, State, Violation, webId } from './state.js'
@@ -48,6 +49,7 @@ export class Stepper {
       throw error
     }
     this.#plan()
+    recordOutages(s, { isDisturbed: true })
     return true
   }
 
@@ -66,9 +68,12 @@ export class Stepper {
       Object.values(s.environment.away).some((sinceMs = s.nowMs) => s.nowMs > sinceMs + restMs)
     const nextMs = Math.max(s.nowMs + 1, Math.min(isOverdue ? Infinity : s.environment.wakeAtMs, ...events.map(([atMs]) => atMs)))
     s.nowMs = Math.min(nextMs, s.nowMs + restMs + (s.scope.stopMs ?? 0))
-    if (s.nowMs < nextMs && !endWait(s)) return false
+    checkOutages(s)
+    const hasRested = s.nowMs < nextMs
+    if (hasRested && !endWait(s)) return false
     for (const [atMs, happen] of events) if (atMs <= s.nowMs) happen()
     this.#plan()
+    recordOutages(s, { isDisturbed: hasRested })
     return true
   }
 

@@ -17,7 +17,9 @@ export const ms = {
   degraded: 3_000,
   down: 7_500,
   register: 1_000,
+  restart: 10_000,
 }
+export const peerRestarted = 'the peer restarted'
 export const engineLost = 'its Docker engine stopped or restarted'
 
 export function hasStarted({ observed }: Task): boolean {
