@@ -168,7 +168,7 @@ t.test('takeFrom moves a domain in a namespace without ports, and publishes none
     await services.replace('new_web', { ...spec, routes }, version, { takeFrom: ['old_web'] })
     const [old, taker] = [await services.get('old_web'), await services.get('new_web')]
     t.strictSame(
-      [taker.spec.routes, old.spec.routes ?? [], old.spec.ports?.filter(({ published }) => published) ?? []],
+      [taker.spec.routes, old.spec.routes ?? [], old.ports?.filter(({ published }) => published) ?? []],
       [routes, [], []],
     )
   }),
