@@ -161,7 +161,10 @@ export type Goal =
       readonly awaitsRun?: boolean | undefined
       /** New tasks must run for the whole of `update.monitorMs`, even outside a rollout or with a short timeout. */
       readonly awaitsProof?: boolean | undefined
-      /** @internal For a stack deploy, which does not fail for what others do to a service that it has seen to work. */
+      /**
+       * As in a stack deploy: a stop counts as success once the version has worked. For a `bystander`, any stop or later deploy does.
+       * @since 0.10.0
+       */
       readonly inRelease?: 'awaited' | 'bystander' | undefined
     }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
