@@ -137,7 +137,7 @@ export class WireGuardDevice {
       await writeFile(`/proc/sys/net/ipv4/conf/${bridge}/proxy_arp`, '1')
       await writeFile(`/proc/sys/net/ipv4/neigh/${bridge}/proxy_delay`, '0')
     }
-    const rules = await readIp<HostRouting['rules'][number]>('rule')
+    const rules = await readIp<HostRouting['rules'][number]>('-details rule')
     // A table does not exist before its first route.
     const routes = await readIp<HostRouting['routes'][number]>(`route show table ${hostNamesOf(node).table}`).catch(() => [])
     const lines = routingChanges(node, plan, { rules, routes, devices })

@@ -80,7 +80,7 @@ export function hasAllRules(node: string, script: string, saved: string): boolea
   return script.match(rule)?.length === saved.match(rule)?.length
 }
 
-/** The host's routing, as `ip -json` prints it. */
+/** The host's routing, as `ip -json -details` prints it. */
 export interface HostRouting {
   readonly rules: readonly {
     readonly priority: number
@@ -88,6 +88,8 @@ export interface HostRouting {
     readonly src?: string
     readonly srclen?: number
     readonly table?: string
+    /** Absent before Linux 4.17. */
+    readonly protocol?: string
   }[]
   /** Those of the node's table. */
   readonly routes: readonly { readonly dst: string; readonly dev?: string }[]
@@ -104,23 +106,28 @@ export function routingChanges(node: string, plan: RoutedPlan, host: HostRouting
   // While a bridge is missing, packets for its block would follow the default route.
   const discard = `pref 101 iif ${device} blackhole`
   const wantedRules = [discard, ...networks.flatMap(({ bridge, subnet }) => [lookup(bridge, subnet), lookup(device, subnet)])]
-  const rules = host.rules.flatMap(({ iif = '', src, srclen, ...rule }) => {
-    if (rule.table === String(table)) return lookup(iif, `${src}/${srclen}`)
-    return iif === device && rule.priority === 101 ? discard : []
+  const rules = host.rules.flatMap(({ iif = '', src, srclen, protocol = 'kernel', ...rule }) => {
+    if (rule.table === String(table)) return `${lookup(iif, `${src}/${srclen}`)} protocol ${protocol}`
+    return iif === device && rule.priority === 101 ? `${discard} protocol ${protocol}` : []
   })
+  // When systemd-networkd configures a link, it deletes the rules of other programs, unless they have this protocol.
+  const marked = wantedRules.map((rule) => `${rule} protocol kernel`)
   const route = (block: string, to = ''): string => `${block} dev ${to} table ${table}`
   const wantedRoutes = [
     ...networks.flatMap(({ bridge, blocks }) => (host.devices.has(bridge) ? blocks.map((block) => route(block, bridge)) : [])),
     ...plan.peers.flatMap(({ blocks }) => blocks.map((block) => route(block, device))),
   ]
   const routes = host.routes.map(({ dst, dev }) => route(dst, dev))
-  return [...changes('rule', rules, wantedRules), ...changes('route', routes, wantedRoutes)]
+  return [
+    // A rule is added before the one that it replaces is deleted, so that no packet meets neither. The kernel deletes the older.
+    ...linesFor('rule add', marked, rules),
+    ...linesFor('rule del', rules, marked),
+    ...linesFor('route del', routes, wantedRoutes),
+    ...linesFor('route add', wantedRoutes, routes),
+  ]
 }
 
-function changes(kind: string, present: readonly string[], wanted: readonly string[]): readonly string[] {
-  const [has, wants] = [new Set(present), new Set(wanted)]
-  return [
-    ...present.filter((each) => !wants.has(each)).map((each) => `${kind} del ${each}`),
-    ...wanted.filter((each) => !has.has(each)).map((each) => `${kind} add ${each}`),
-  ]
+function linesFor(command: string, all: readonly string[], except: readonly string[]): readonly string[] {
+  const skipped = new Set(except)
+  return all.filter((each) => !skipped.has(each)).map((each) => `${command} ${each}`)
 }
