@@ -128,6 +128,7 @@ export async function inspectServer(shell: Shell): Promise<ServerInfo> {
     serverPaths.env,
     serverPaths.unit(name),
     serverPaths.dropIn(name),
+    serverPaths.needrestart,
     serverPaths.wireGuardModule,
     serverPaths.wireGuardSockets,
   ]

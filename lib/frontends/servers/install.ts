@@ -216,7 +216,8 @@ export async function uninstallSkein({ shell, info }: InspectedServer, { purge }
     rmdir "$2" 2>/dev/null || true
     rm -rf "$2".removed-* ${serverPaths.env}; userdel skein 2>/dev/null || true`
   const script = `${locked}; ${purge ? data : ':'}
-    rm -f ${serverPaths.wireGuardModule} ${serverPaths.wireGuardSockets}
+    rm -f ${serverPaths.wireGuardModule} ${serverPaths.wireGuardSockets} ${serverPaths.needrestart}
+    rmdir /etc/needrestart/conf.d /etc/needrestart 2>/dev/null || true
     rm -rf "$1" "$1.d" ${serverPaths.firstStart} ${serverPaths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true
     if grep -qs 'Written by skein' ${serverPaths.command}; then rm ${serverPaths.command}; fi; rm -rf ${serverPaths.versions}`
   await shell.run(script, { args: [unit, info.dir, info.identity?.cluster ?? ''] })

@@ -19,6 +19,7 @@ export const serverPaths = {
   /** A server that is prepared for routed networks has one of these two, depending on whether its kernel has WireGuard. */
   wireGuardModule: '/etc/modules-load.d/skein.conf',
   wireGuardSockets: '/etc/tmpfiles.d/skein.conf',
+  needrestart: '/etc/needrestart/conf.d/skein.conf',
   unit: (name: string) => `/etc/systemd/system/${name}`,
   dropIn: (name: string) => `/etc/systemd/system/${name}.d/zz-skein.conf`,
 } as const
@@ -121,13 +122,18 @@ export function changeEnv(text: string, changes: Readonly<Record<string, string 
   return [...remaining, ...added, ''].join('\n')
 }
 
-/** By path, the `skein` command, and the unit or its drop-in. */
+/** By path, the `skein` command, the unit or its drop-in, and the unit's exemption from needrestart. */
 export function unitFiles(setup: UnitSetup): Record<string, string> {
   const { name, adopted } = setup
   const unit = adopted
     ? { [serverPaths.dropIn(name)]: dropInText(setup, adopted) }
     : { [serverPaths.unit(name)]: unitText(setup) }
-  return { [serverPaths.command]: commandScript(setup.dir), ...unit }
+  return { [serverPaths.command]: commandScript(setup.dir), ...unit, [serverPaths.needrestart]: needrestartText(name) }
+}
+
+/** Ubuntu's automatic updates restart each unit that uses a replaced library, on all servers at about the same time. */
+function needrestartText(unit: string): string {
+  return `${ownMark} Restart the peers yourself, one at a time.\n$nrconf{override_rc}{qr(^${unit.replace(/\W/g, '\\$&')}$)} = 0;\n`
 }
 
 function commandScript(dir: string): string {
