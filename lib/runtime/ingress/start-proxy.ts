@@ -66,6 +66,15 @@ export function buildOf(identity: ProxyIdentity): string | undefined {
   return createHash('sha256').update(JSON.stringify(parts)).update(readFileSync(program)).digest('hex')
 }
 
+/** Whether a process still runs a shared library that an update has replaced, and so lacks its security fixes. */
+export function hasDeletedLibraries(pid: number | undefined): boolean {
+  try {
+    return /\.so[.\d]* \(deleted\)$/m.test(readFileSync(`/proc/${pid}/maps`, 'latin1'))
+  } catch {
+    return false // it has exited, or is in another PID namespace
+  }
+}
+
 /** An app that is bundled into one file has no such program beside it. */
 function findProgram(): string | undefined {
   try {

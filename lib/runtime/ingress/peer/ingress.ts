@@ -3,8 +3,8 @@
  * when one is needed, and restarts it after a crash. It holds the state that a new proxy needs: the catalog (the leader's list of
  * services and their tasks) and this node's own tasks.
  *
- * With `keepTasks` the proxy outlives the peer, and the next peer adopts it, or replaces it if its build differs. A replaced
- * proxy is retired: it only finishes its open connections.
+ * With `keepTasks` the proxy outlives the peer, and the next peer adopts it, or replaces it if its build differs or its
+ * libraries were updated. A replaced proxy is retired: it only finishes its open connections.
  */
 
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -31,7 +31,7 @@ import { type NodeMember, type OtherNodes, otherNodesOf, type Undiallable } from
 import type { LocalTask } from '../proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity, ProxyMetrics } from '../proxy/node-proxy.js'
 import { SocketDir } from '../socket-dir.js'
-import { buildOf, type StartedProxy, startProxy } from '../start-proxy.js'
+import { buildOf, hasDeletedLibraries, type StartedProxy, startProxy } from '../start-proxy.js'
 import { type TunnelTicket, TunnelTickets } from '../tickets.js'
 import { AccessLogs } from './access-logs.js'
 import { NodeNames, type NodeNamesDeps } from './node-names.js'
@@ -368,7 +368,8 @@ export class Ingress implements TaskTraffic {
       this.names.adopt(state)
     }
     if (current === undefined) return
-    if (current.greeting.build !== this.#persistence?.build && (await this.#replace(current, sockets))) return
+    const isOutdated = current.greeting.build !== this.#persistence?.build || hasDeletedLibraries(current.pid)
+    if (isOutdated && (await this.#replace(current, sockets))) return
     this.#proxy = current
     this.#sendState()
   }
