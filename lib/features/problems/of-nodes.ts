@@ -21,7 +21,7 @@ import {
 } from '../../control/manager/problem-outcome.js'
 import { findLevel, softwareOf } from '../../model/level.js'
 import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
-import { driverTroubles } from '../../model/nodes/driver-status.js'
+import { driverTroubles, engineDriverOf } from '../../model/nodes/driver-status.js'
 import {
   formatRoundedDuration,
   type HostMeasure,
@@ -61,7 +61,9 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
     if (isStalled(context.load(id))) return { ...common, ...stalledDiskProblem(context, node) }
     const detail = driverTroubles(node)
     const remedy = `fix the cause on ${name}; skein doctor --host ${name} checks it again`
-    const isWarning = Object.values(node.description?.driverStatus ?? {}).some(({ warning }) => warning === detail)
+    const isWarning = Object.entries(node.description?.driverStatus ?? {}).some(
+      ([driver, { warning }]) => warning === detail && driver !== engineDriverOf(node),
+    )
     const title = `${subject} ${isWarning ? 'cannot manage its tasks' : 'cannot run containers properly'}`
     return detail === undefined ? undefined : { ...common, title, detail, remedy }
   }

@@ -1,6 +1,7 @@
 /** Runs the programs that configure the host's network, such as `ip`, `iptables` and `wg`. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import { type OwnChain, type RunTool, readSaved, unreadableTables } from './own-chains.js'
 
 /** Another program may hold the lock of iptables for a while. */
 const timeoutMs = 30_000
@@ -14,12 +15,23 @@ export function hasDevice(device: string): boolean {
   return existsSync(`/proc/sys/net/ipv4/conf/${device}`)
 }
 
-export function savedRules(): Promise<string> {
-  return runNetTool('iptables-save', [])
+/** The host's iptables rules. @param chains Those that the caller needs even if their table cannot be printed. */
+export function savedRules(chains: readonly OwnChain[]): Promise<string> {
+  const run: RunTool = (program, args, tolerated) =>
+    runNetTool(program, args).catch((error: Error & { exitCode?: number }) =>
+      error.exitCode !== undefined && tolerated.includes(error.exitCode) ? error.exitCode : Promise.reject(error),
+    )
+  return readSaved(run, chains)
 }
 
-export function restoreRules(script: string): Promise<string> {
-  return runNetTool('iptables-restore', ['--noflush', '--wait'], script)
+/** @param saved The rules from which the script was made. */
+export async function restoreRules(script: string, saved: string): Promise<void> {
+  await runNetTool('iptables-restore', ['--noflush', '--wait'], script).catch((cause: Error) => {
+    const table = unreadableTables(saved).find((each) => script.includes(`*${each}\n`))
+    if (table === undefined) throw cause
+    const hint = `another program's nftables rule in the table ${table} is unreadable for iptables (nft list table ip ${table})`
+    throw new Error(`${hint}: ${cause.message}`, { cause })
+  })
 }
 
 /** Resolves with the program's output. An error includes a hint where one is known. */
@@ -32,7 +44,10 @@ export function runNetTool(program: string, args: readonly string[], input = '')
       else if (error.code === 'ENOENT') reject(new Error(`${program} is missing; install ${packages}`))
       else if (/not permitted|permission denied/i.test(stderr))
         reject(new Error('the peer may not configure the network; run it as root, or with CAP_NET_ADMIN'))
-      else reject(new Error(`${program} failed: ${stderr.trim() || error.message}`))
+      else {
+        const why = (stderr.trim() || error.message.trim()).replaceAll('\n', '; ')
+        reject(Object.assign(new Error(`${program} failed: ${why}`), { exitCode: error.code }))
+      }
     })
     // A program that exits early closes its input, and its exit code tells why.
     child.stdin?.on('error', () => undefined).end(input)

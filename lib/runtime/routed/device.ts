@@ -13,7 +13,15 @@ import type { RoutedPlan } from '../../model/routed/plan.js'
 import { hasDevice, restoreRules, runNetTool, savedRules } from '../drivers/net-tools.js'
 import { type CleanupProcess, removeDevice, startCleanupProcess } from './cleanup.js'
 import type { RoutedDeps } from './deps.js'
-import { firewallScript, type HostRouting, hasAllRules, hostNamesOf, joinedNetworks, routingChanges } from './rules.js'
+import {
+  firewallScript,
+  type HostRouting,
+  hasAllRules,
+  hostNamesOf,
+  joinedNetworks,
+  routedChains,
+  routingChanges,
+} from './rules.js'
 import { readDump, type WireGuardState } from './tunnels.js'
 
 /** An interface, as `ip -json link` prints it. */
@@ -122,10 +130,10 @@ export class WireGuardDevice {
 
   async #ensureFirewall(plan: RoutedPlan): Promise<void> {
     const { node } = this.#deps
-    const saved = await savedRules()
+    const saved = await savedRules(routedChains(node))
     const script = firewallScript(node, plan, saved)
     if (script === this.#firewall && hasAllRules(node, script, saved)) return
-    await restoreRules(script)
+    await restoreRules(script, saved)
     this.#firewall = script
   }
 

@@ -10,6 +10,7 @@ import { blockRange } from '../../model/routed/allocate.js'
 import { routedBridgeOf, tunnelDeviceOf, tunnelPrefix } from '../../model/routed/network.js'
 import type { PlannedNetwork, RoutedPlan } from '../../model/routed/plan.js'
 import { formatSubnet, subnetOf } from '../../model/traffic/subnet.js'
+import { hookLines, type OwnChain } from '../drivers/own-chains.js'
 
 /** What a node owns on its host. Peers that share a host have different names. */
 export interface HostNames {
@@ -30,6 +31,17 @@ export function joinedNetworks(node: string, plan: RoutedPlan): readonly (Planne
   return plan.networks
     .filter(({ blocks }) => blocks.length > 0)
     .map((each) => ({ ...each, bridge: routedBridgeOf(node, each.id) }))
+}
+
+/** The node's two chains, and the engine's chain for the rules of other programs. */
+export function routedChains(node: string): readonly [raw: OwnChain, filter: OwnChain, user: OwnChain] {
+  const { device, chain: name } = hostNamesOf(node)
+  return [
+    { table: 'raw', name, hooks: ['PREROUTING'] },
+    // At each start, the engine moves DOCKER-USER and its own drops to the top of FORWARD. A flush of FORWARD unhooks DOCKER-USER.
+    { table: 'filter', name, hooks: [`INPUT -i ${device}`, 'FORWARD', 'DOCKER-USER'] },
+    { table: 'filter', name: 'DOCKER-USER', hooks: [] },
+  ]
 }
 
 /**
@@ -55,21 +67,18 @@ export function firewallScript(node: string, plan: RoutedPlan, saved: string): s
     `-i ${device} -o ${bridge} -s ${subnet} -j ACCEPT`,
     `-i ${bridge} -o ${device} -s ${subnet} -j ACCEPT`,
   ])
-  // At each start, the engine moves DOCKER-USER and its own drops to the top of FORWARD. A flush of FORWARD unhooks DOCKER-USER.
-  const forward = ['FORWARD', ...(saved.includes('\n:DOCKER-USER ') ? ['DOCKER-USER'] : [])]
-  const table = (name: string, hooks: readonly string[], rules: readonly string[]): readonly string[] => [
-    `*${name}`,
+  const [inRaw, inFilter, user] = routedChains(node)
+  const hooks = inFilter.hooks.filter((hook) => hook !== user.name || saved.includes(`\n:${hook} `))
+  const table = (own: OwnChain, rules: readonly string[]): readonly string[] => [
+    `*${own.table}`,
     `:${chain} - [0:0]`,
-    ...hooks.flatMap((hook) => [
-      ...(saved.includes(`-A ${hook} -j ${chain}\n`) ? [`-D ${hook} -j ${chain}`] : []),
-      `-I ${hook} -j ${chain}`,
-    ]),
+    ...hookLines(own, saved),
     ...rules.map((rule) => `-A ${chain} ${rule}`),
     'COMMIT',
   ]
   return [
-    ...table('raw', ['PREROUTING'], [...raw, `-i ${device} -j DROP`]),
-    ...table('filter', [`INPUT -i ${device}`, ...forward], [...filter, `-i ${device} -j DROP`, `-o ${device} -j DROP`]),
+    ...table(inRaw, [...raw, `-i ${device} -j DROP`]),
+    ...table({ ...inFilter, hooks }, [...filter, `-i ${device} -j DROP`, `-o ${device} -j DROP`]),
     '',
   ].join('\n')
 }

@@ -159,7 +159,7 @@ await t.test('addresses are unique, run out, and are read back from the rules', 
   )
   const { owners, ports } = readRules('br-1', saved)
   t.strictSame([ports, devicesIn(saved), isInstalled('br-1', saved), isInstalled('br-', saved)], [[match], ['br-1'], true, false])
-  t.equal(removeScript('br-1', saved).match(/^-D /gm)?.length, 3)
+  t.equal(removeScript(bridge, saved).match(/^-D /gm)?.length, 3)
 
   const next = new AddressBook(range, owners)
   t.strictSame(

@@ -131,6 +131,8 @@ export class DockerDriver {
       statusChanged: () => host.statusChanged(),
       prepare: (task, signal) => this.prepare(task, signal),
       ready: () => this.#watch.ready(),
+      info: () => this.#watch.info,
+      bridges: () => this.#networks.dns.devices(),
       namesBlocker: () => this.#networks.dns.blocker,
     })
     this.#logBounds = new LogBounds(this.#engine)
@@ -215,6 +217,7 @@ export class DockerDriver {
     return {
       ...this.#watch.status,
       allowsPrivileged: this.#settings.allowPrivileged,
+      ...(this.#hostCheck.warning && { warning: this.#hostCheck.warning }),
       ...(blocker && { namesObstacle: blocker }),
       ...(setAside.length > 0 && { setAside }),
     }

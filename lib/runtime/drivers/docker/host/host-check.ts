@@ -2,11 +2,13 @@
  * Diagnoses whether containers work on this host: the peer's permissions, DNS and the firewall. A probe starts test containers,
  * which query the node's DNS server and connect to the node. "Names" means DNS for containers.
  *
- * The full check runs on request. If the host has a firewall of its own, the probe also runs whenever its rules change.
+ * The full check runs on request. If the host has a firewall of its own, the probe also runs whenever its rules change. The
+ * engine's own rules are checked periodically.
  */
 import { execFile } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { anySignal } from '../../../../base/async/any-signal.js'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
@@ -16,12 +18,17 @@ import { type HostProblem, hostProblem, uncheckedHost } from '../../../../model/
 import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
 import type { DriverHost } from '../../driver.js'
 import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
+import { lacksEngineRules } from './lost-rules.js'
 import { findSuspects, forwardRemedy, inputRemedy, type SuspectChains } from './nftables.js'
 import { type NetworkProbeResult, outsideName, type ProbeDeps, probeContainerNetwork } from './probe.js'
 
 export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'statusChanged'> {
   /** Resolves if the engine is usable, and otherwise rejects with the reason. */
   ready(): Promise<EngineInfo>
+  /** Undefined while the engine does not respond. */
+  info(): EngineInfo | undefined
+  /** The devices of the bridges on which the node serves containers. */
+  bridges(): readonly string[]
   /** Why the node could not set up DNS for its last container. */
   namesBlocker(): string | undefined
 }
@@ -30,10 +37,19 @@ export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'status
 const checkIntervalMs = { periodic: 10_000, fresh: 2_000 }
 /** Covers the start of the proxy and of two containers on a busy host. */
 const probeMs = 40_000
+/** The engine rewrites its rules when it starts and when firewalld reloads, so they count as lost only after this time. */
+const rewriteMs = 3_000
+
+const lostRules = {
+  text: 'Docker has lost its firewall rules, so containers may not reach other hosts, and new networks may fail',
+  remedy: 'restart Docker there: sudo systemctl restart docker',
+}
 
 export class HostChecker {
   /** Names the firewall and the rule to add, while that firewall blocks containers. */
   blocker: string | undefined
+  /** Set while the engine lacks its firewall rules. */
+  warning: string | undefined
   readonly #deps: HostDeps
   readonly #serially = limitConcurrency(1)
   readonly #closing = new AbortController()
@@ -59,7 +75,8 @@ export class HostChecker {
 
   /** Starts the periodic firewall check, without checking now. */
   watchLater(): void {
-    if (!this.#closing.signal.aborted) this.#timer ??= setInterval(() => void this.#recheck(), checkIntervalMs.periodic).unref()
+    const tick = () => void this.#recheck().then(() => this.#checkEngineRules())
+    if (!this.#closing.signal.aborted) this.#timer ??= setInterval(tick, checkIntervalMs.periodic).unref()
   }
 
   /** Callers share a check that is under way. Never rejects. */
@@ -93,6 +110,20 @@ export class HostChecker {
     }).catch((error: unknown) => this.#deps.logger.debug({ why: messageOf(error) }, 'could not probe the firewall'))
     this.#lastCheck = { atMs: performance.now(), done }
     return done
+  }
+
+  /** Resolves with true if the engine has lost its rules. Never rejects. */
+  async #checkEngineRules(): Promise<boolean> {
+    const info = this.#deps.info()
+    if (info === undefined) return false
+    const areMissing = async () => (await lacksEngineRules(info, this.#deps.bridges(), ruleset)) && this.#deps.info() === info
+    const isLost = (await areMissing()) && (await sleep(rewriteMs, undefined, { ref: false }).then(areMissing))
+    const warning = isLost ? `${lostRules.text}; ${lostRules.remedy}` : undefined
+    if (warning === this.warning || this.#closing.signal.aborted) return isLost
+    this.warning = warning
+    if (warning !== undefined) this.#deps.logger.warn({}, warning)
+    this.#deps.statusChanged()
+    return isLost
   }
 
   #recordProbe(suspects: SuspectChains, result: NetworkProbeResult): void {
@@ -129,6 +160,12 @@ export class HostChecker {
     // The peer cannot reach the bridges of Podman, Docker Desktop or a rootless engine, so it cannot serve DNS there.
     const hidden = hiddenBridgesReason(info)
     if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
+    if (await this.#checkEngineRules())
+      return [
+        ...rights,
+        hostProblem('firewall', { code: 'other', text: lostRules.text }, lostRules.remedy),
+        ...unchecked('Docker lacks its rules').filter(({ check }) => check === 'names'),
+      ]
     try {
       const queriesOutside = await canQueryOutside()
       const result = await this.#probe({ queriesOutside })

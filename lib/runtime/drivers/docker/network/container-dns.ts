@@ -6,11 +6,13 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../../../base/errors.js'
+import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
 import { dnsAddressOf, type NamedContainer } from '../../container-names.js'
 import type { DriverHost } from '../../driver.js'
+import { hasDevice } from '../../net-tools.js'
 import type { ContainerPhase } from '../container-unit.js'
 import type { NetworkAttachment, NetworkUser } from '../create-body.js'
-import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
+import { type EngineInfo, hiddenBridgesReason, hidesBridges } from '../engine-watch.js'
 import { hostDns, planOptions, planServers } from './host-dns.js'
 import { hasOnlyInternalNetworks } from './resolv-conf.js'
 
@@ -67,7 +69,11 @@ export class ContainerDns {
       await names.setContainer(task.id, container)
     } catch (cause) {
       await this.#set(task.id, undefined)
-      // Falling back on aliases is no option in two cases. Registered containers have no aliases, so this one would not even find
+      // Only a peer that cannot configure the bridge at all leaves a tenant with just the engine's isolation.
+      const isWalled = bridges.some(({ isWalled, device }) => isWalled && hasDevice(device))
+      if (isWalled && !hidesBridges(info) && capabilitiesIn('Eff').includes(capabilityNumbers.CAP_NET_ADMIN))
+        throw new Error(`namespace isolation cannot be set up: ${messageOf(cause)}`, { cause })
+      // Falling back on aliases is no option in two more cases. Registered containers have no aliases, so this one would not even find
       // those. And on a routed network, where each task has an `address` that works across nodes, clustered software that finds
       // only this node's members would form a cluster of its own.
       if (this.#joined.size > 0 || networks.some(({ address }) => address !== undefined))
@@ -90,6 +96,11 @@ export class ContainerDns {
       // A service's name must win over the host's search domains. The engine's resolver sets the same option.
       dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, host),
     }
+  }
+
+  /** The devices of the registered containers' bridges. */
+  devices(): readonly string[] {
+    return [...new Set([...this.#joined.values()].flatMap(({ container }) => container.bridges.map(({ device }) => device)))]
   }
 
   /** Tells the DNS server that a container has entered a new phase, with its pid and addresses once it runs. */

@@ -7,6 +7,7 @@
 import { isRoutedBridge, tunnelPrefix } from '../../../../model/routed/network.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
+import { hookLines, isHooked, type OwnChain, removeLines } from '../../../drivers/own-chains.js'
 
 export interface IsolatedBridge {
   readonly device: string
@@ -43,12 +44,18 @@ function chainOf(node: string, part: (typeof parts)[number]): string {
   return `SKEIN_${node.replace(/\W/g, '').slice(0, 10)}_${part}`
 }
 
+export function isolationChains(node: string): readonly OwnChain[] {
+  return parts.map((part) => ({ table: 'mangle', name: chainOf(node, part), hooks: hooks.filter((hook) => hook === part) }))
+}
+
 /** The input for `iptables-restore --noflush` that replaces the node's isolation rules, or removes them if no bridge is left. */
 export function isolationScript(node: string, plan: IsolationPlan, saved: string): string {
-  const chains = parts.map((part) => chainOf(node, part))
-  const unhooks = hooks.map((hook) => `-A ${hook} -j ${chainOf(node, hook)}`).filter((line) => saved.includes(`${line}\n`))
-  const rules = plan.isolated.length === 0 ? chains.map((chain) => `-X ${chain}`) : rulesOf(node, plan)
-  const lines = [...chains.map((chain) => `:${chain} - [0:0]`), ...unhooks.map((line) => line.replace('-A', '-D')), ...rules]
+  const chains = isolationChains(node)
+  // Each chain comes after those that jump to it, so they can be deleted in this order.
+  const lines =
+    plan.isolated.length === 0
+      ? chains.flatMap((chain) => removeLines(chain, saved))
+      : [...chains.flatMap((chain) => [`:${chain.name} - [0:0]`, ...hookLines(chain, saved)]), ...rulesOf(node, plan)]
   return `${['*mangle', ...lines, 'COMMIT'].join('\n')}\n`
 }
 
@@ -65,7 +72,6 @@ function rulesOf(node: string, { isolated, others, nodes, open, taskRange }: Iso
     })
   })
   return [
-    ...hooks.map((hook) => `-I ${hook} -j ${chainOf(node, hook)}`),
     `-A ${arriving} -m conntrack --ctstate ESTABLISHED,RELATED -j RETURN`,
     ...isolated.flatMap(({ device, range, blocksMetadata: isBlocking }) => [
       `-A ${arriving} -d ${range} -i ${device} -j RETURN`,
@@ -109,7 +115,7 @@ export function blocksMetadata(network: string, services: readonly CatalogServic
 
 /** The bridges that the node's firewall isolates. Empty if one of its hooks is missing. */
 export function isolatedBridgesIn(node: string, saved: string): readonly IsolatedBridge[] {
-  if (!hooks.every((hook) => saved.includes(`-A ${hook} -j ${chainOf(node, hook)}\n`))) return []
+  if (!isolationChains(node).every((chain) => isHooked(chain, saved))) return []
   const rules = saved.matchAll(new RegExp(`^-A ${chainOf(node, 'PREROUTING')} -d (\\S+) -i (\\S+) -j RETURN$`, 'gm'))
   return Array.from(rules, ([, range = '', device = '']) => ({
     device,

@@ -12,8 +12,16 @@ import type { HttpPorts } from '../../../../model/traffic/http-route.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { hasDevice, restoreRules, savedRules } from '../../../drivers/net-tools.js'
+import type { OwnChain } from '../../../drivers/own-chains.js'
 import { ignoreError } from '../splice.js'
-import { blocksMetadata, type IsolatedBridge, type IsolationPlan, isolatedBridgesIn, isolationScript } from './isolation-rules.js'
+import {
+  blocksMetadata,
+  type IsolatedBridge,
+  type IsolationPlan,
+  isolatedBridgesIn,
+  isolationChains,
+  isolationScript,
+} from './isolation-rules.js'
 
 export interface IsolationDeps {
   readonly node: string
@@ -31,6 +39,7 @@ const usualPorts = [{ protocol: 'udp', port: 53 }, ...[53, 80, 443].map((port) =
 
 /** Calls must not overlap. */
 export class NetworkIsolation {
+  readonly chains: readonly OwnChain[]
   readonly #deps: IsolationDeps
   /** The bridges that an earlier proxy isolated, and that the peer has not reported since. Their containers may still run. */
   #inherited: readonly IsolatedBridge[] | undefined
@@ -41,6 +50,7 @@ export class NetworkIsolation {
 
   constructor(deps: IsolationDeps) {
     this.#deps = deps
+    this.chains = isolationChains(deps.node)
   }
 
   /** @param saved The output of iptables-save. A reload of the host's firewall removes the isolation rules. */
@@ -63,7 +73,8 @@ export class NetworkIsolation {
     this.#last = isolated
     const plan = { ...this.#planFor(isolated, bridges), taskRange }
     if (isDeepStrictEqual(plan, this.#installed)) return
-    await restoreRules(isolationScript(this.#deps.node, plan, await savedRules()))
+    const saved = await savedRules(this.chains)
+    await restoreRules(isolationScript(this.#deps.node, plan, saved), saved)
     // The rules cover only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
     for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignoreError)
     this.#installed = plan

@@ -7,6 +7,7 @@
 import type { Protocol } from '../../../../model/traffic/port.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { directSourceOf, dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
+import { hookLines, isHooked, type OwnChain, removeLines } from '../../../drivers/own-chains.js'
 
 /** What a container connects to. */
 export interface VirtualPort {
@@ -41,9 +42,25 @@ export interface BridgeRules {
 }
 
 const prefix = 'SKEIN-'
-const hooks = { nat: ['PREROUTING', 'OUTPUT'], filter: ['INPUT'] } as const
 const tables = ['nat', 'filter'] as const
 type Table = (typeof tables)[number]
+
+/** A bridge that has been removed has no subnet. Its hooks are then found only in a table that can be printed. */
+type Bridge = Pick<NetworkBridge, 'device'> & Partial<NetworkBridge>
+
+/** `to` and `from` translate the direct connections. */
+export function bridgeChains({ device, subnet }: Bridge): Record<Table | 'to' | 'from', OwnChain> {
+  const range = subnet && formatSubnet(virtualRangeOf({ subnet }))
+  // The range stops being local when the bridge goes, so rules that a killed peer has left match nothing.
+  const local = range ? ` -d ${range} -m addrtype --dst-type LOCAL` : ''
+  const translated = range ? ` -o ${device} -m conntrack --ctstate DNAT --ctorigdst ${range}` : ''
+  return {
+    nat: { table: 'nat', name: prefix + device, hooks: [`PREROUTING${local}`, `OUTPUT${local}`] },
+    filter: { table: 'filter', name: prefix + device, hooks: [`INPUT${local}`] },
+    to: { table: 'nat', name: `SKEIN_TO-${device}`, hooks: [] },
+    from: { table: 'nat', name: `SKEIN_FROM-${device}`, hooks: [`POSTROUTING${translated}`] },
+  }
+}
 
 /** The input for `iptables-restore --noflush` that replaces the bridge's rules. @param saved The output of iptables-save. */
 export function installScript(
@@ -51,7 +68,7 @@ export function installScript(
   { owners, redirects, direct, admitted = [] }: BridgeRules,
   saved: string,
 ): string {
-  const chain = prefix + bridge.device
+  const [chain, chains] = [prefix + bridge.device, bridgeChains(bridge)]
   const redirect = ({ match, toPort }: BridgeRules['redirects'][number]): string => {
     const which = 'port' in match ? `-d ${match.address}/32 -p ${match.protocol} --dport ${match.port}` : `-p ${match.protocol}`
     return `${which} -j DNAT --to-destination ${dnsAddressOf(bridge)}:${toPort}`
@@ -59,7 +76,7 @@ export function installScript(
   const clients = direct === undefined ? [] : (direct.clients?.map((address) => `-s ${address}/32 `) ?? [''])
   const rules = {
     nat: [
-      ...clients.map((client) => `${client}-i ${bridge.device} -j ${directChains(bridge.device).to}`),
+      ...clients.map((client) => `${client}-i ${bridge.device} -j ${chains.to.name}`),
       ...redirects.filter(({ match }) => 'port' in match).map(redirect),
       ...redirects.filter(({ match }) => !('port' in match)).map(redirect),
       ...[...owners].map(([address, owner]) => `-d ${address}/32 -m comment --comment "${owner.replace(/[^-\w.]/g, '_')}"`),
@@ -74,29 +91,17 @@ export function installScript(
       '-j DROP',
     ],
   }
-  // The range stops being local when the bridge goes, so rules that a killed peer has left match nothing.
-  const jump = `-d ${formatSubnet(virtualRangeOf(bridge))} -m addrtype --dst-type LOCAL -j ${chain}`
   return script((table) => [
     `:${chain} - [0:0]`,
-    ...unhook(saved, table, chain),
     ...(table === 'nat' ? directLines(bridge, direct?.ports, saved) : []),
-    ...hooks[table].map((hook) => `-I ${hook} ${jump}`),
+    ...hookLines(chains[table], saved),
     ...rules[table].map((rule) => `-A ${chain} ${rule}`),
   ])
 }
 
-export function removeScript(device: string, saved: string): string {
-  const chain = prefix + device
-  return script((table) => [
-    `:${chain} - [0:0]`,
-    ...unhook(saved, table, chain),
-    ...(table === 'nat' ? removeDirectLines(device, saved) : []),
-    `-X ${chain}`,
-  ])
-}
-
-function directChains(device: string): { readonly to: string; readonly from: string } {
-  return { to: `SKEIN_TO-${device}`, from: `SKEIN_FROM-${device}` }
+export function removeScript(bridge: Bridge, saved: string): string {
+  const chains = bridgeChains(bridge)
+  return script((table) => [...removeLines(chains[table], saved), ...(table === 'nat' ? removeDirectLines(bridge, saved) : [])])
 }
 
 /**
@@ -105,30 +110,23 @@ function directChains(device: string): { readonly to: string; readonly from: str
  * sender, so a container reaches itself through the proxy.
  */
 function directLines(bridge: NetworkBridge, ports: readonly DirectPort[] | undefined, saved: string): readonly string[] {
-  const { device } = bridge
-  if (ports === undefined) return removeDirectLines(device, saved)
-  const { to, from } = directChains(device)
-  const range = formatSubnet(virtualRangeOf(bridge))
+  if (ports === undefined) return removeDirectLines(bridge, saved)
+  const { to, from } = bridgeChains(bridge)
   return [
-    ...flushDirectLines(device, saved),
-    `-I POSTROUTING -o ${device} -m conntrack --ctstate DNAT --ctorigdst ${range} -j ${from}`,
-    `-A ${from} -j SNAT --to-source ${directSourceOf(bridge)}`,
+    `:${to.name} - [0:0]`,
+    `:${from.name} - [0:0]`,
+    ...hookLines(from, saved),
+    `-A ${from.name} -j SNAT --to-source ${directSourceOf(bridge)}`,
     ...ports.map(
       ({ address, port, toAddress, toPort }) =>
-        `-A ${to} ! -s ${toAddress}/32 -d ${address}/32 -p tcp --dport ${port} -j DNAT --to-destination ${toAddress}:${toPort}`,
+        `-A ${to.name} ! -s ${toAddress}/32 -d ${address}/32 -p tcp --dport ${port} -j DNAT --to-destination ${toAddress}:${toPort}`,
     ),
   ]
 }
 
-function removeDirectLines(device: string, saved: string): readonly string[] {
-  const { to, from } = directChains(device)
-  return saved.includes(`:${to} `) ? [...flushDirectLines(device, saved), `-X ${to}`, `-X ${from}`] : []
-}
-
-function flushDirectLines(device: string, saved: string): readonly string[] {
-  const { to, from } = directChains(device)
-  const hooked = saved.split('\n').filter((line) => line.startsWith('-A POSTROUTING ') && line.endsWith(` -j ${from}`))
-  return [`:${to} - [0:0]`, `:${from} - [0:0]`, ...hooked.map((line) => line.replace('-A', '-D'))]
+function removeDirectLines(bridge: Bridge, saved: string): readonly string[] {
+  const { to, from } = bridgeChains(bridge)
+  return [to, from].flatMap((chain) => (saved.includes(`:${chain.name} `) ? removeLines(chain, saved) : []))
 }
 
 export function devicesIn(saved: string): readonly string[] {
@@ -136,7 +134,7 @@ export function devicesIn(saved: string): readonly string[] {
 }
 
 export function isInstalled(device: string, saved: string): boolean {
-  return tables.every((table) => unhook(saved, table, prefix + device).length === hooks[table].length)
+  return tables.every((table) => isHooked(bridgeChains({ device })[table], saved))
 }
 
 /** What an earlier proxy has installed. */
@@ -155,11 +153,4 @@ export function readRules(device: string, saved: string): { owners: BridgeRules[
 
 function script(linesOf: (table: Table) => readonly string[]): string {
   return `${tables.flatMap((table) => [`*${table}`, ...linesOf(table), 'COMMIT']).join('\n')}\n`
-}
-
-function unhook(saved: string, table: Table, chain: string): readonly string[] {
-  return saved
-    .split('\n')
-    .filter((line) => line.endsWith(` -j ${chain}`) && hooks[table].some((hook) => line.startsWith(`-A ${hook} `)))
-    .map((line) => line.replace('-A', '-D'))
 }

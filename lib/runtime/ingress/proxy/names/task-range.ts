@@ -8,10 +8,10 @@ import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
-import { hasDevice, savedRules } from '../../../drivers/net-tools.js'
+import { hasDevice } from '../../../drivers/net-tools.js'
 import type { ProxyContext } from '../context.js'
 import type { LocalContainers } from './containers.js'
-import { addDevice, removeDevice, removeStaleBridgeRules, uninstallBridgeRules } from './firewall.js'
+import { addDevice, removeDevice, removeStaleBridgeRules, savedBridgeRules, uninstallBridgeRules } from './firewall.js'
 import { isInstalled } from './rules.js'
 import { AddressShares, bridgeOfClient, sharesNetwork, targetOfPublished, taskRangeOf } from './task-range-rules.js'
 import { VirtualPorts } from './virtual-ports.js'
@@ -36,7 +36,7 @@ const catalogMs = { step: 20, most: 1_000 }
 export class TaskRange {
   readonly #deps: RangeDeps
   /** An empty bridge device, which only holds the route for the range. */
-  readonly #bridge: NetworkBridge
+  readonly bridge: NetworkBridge
   /**
    * Set while the range is served. Its `book` maps each address to its task (the owner), and its `redirects` are the listeners
    * and iptables rules.
@@ -49,8 +49,8 @@ export class TaskRange {
 
   constructor(deps: RangeDeps) {
     this.#deps = deps
-    this.#bridge = taskRangeOf(deps.node)
-    this.#isInherited = hasDevice(this.#bridge.device)
+    this.bridge = taskRangeOf(deps.node)
+    this.#isInherited = hasDevice(this.bridge.device)
     deps.context.catalog.observe(({ services }) => {
       this.#hasCatalog ||= services.length > 0
     })
@@ -62,7 +62,7 @@ export class TaskRange {
 
   /** The addresses as a subnet, while they are served. */
   get subnet(): string | undefined {
-    return this.#ports && formatSubnet(virtualRangeOf(this.#bridge))
+    return this.#ports && formatSubnet(virtualRangeOf(this.bridge))
   }
 
   hasAddress(address: string): boolean {
@@ -114,8 +114,8 @@ export class TaskRange {
   }
 
   async #install(ports: VirtualPorts): Promise<void> {
-    if (!hasDevice(this.#bridge.device)) {
-      await addDevice(this.#bridge.device)
+    if (!hasDevice(this.bridge.device)) {
+      await addDevice(this.bridge.device)
       ports.redirects.forget()
     }
     // One catch-all listener for each protocol, and one for each port that clients have used.
@@ -126,7 +126,7 @@ export class TaskRange {
 
   /** Makes the next `sync` write the rules again, unless `saved`, the output of iptables-save, still has them. */
   check(saved = ''): void {
-    if (!isInstalled(this.#bridge.device, saved)) this.#ports?.redirects.forget()
+    if (!isInstalled(this.bridge.device, saved)) this.#ports?.redirects.forget()
   }
 
   /** Closes the listeners, and leaves the rules for the next proxy. */
@@ -139,16 +139,16 @@ export class TaskRange {
     this.stopListening()
     this.#ports = undefined
     this.#isInherited = false
-    if (!hasDevice(this.#bridge.device)) return
-    await removeDevice(this.#bridge.device)
-    await uninstallBridgeRules(this.#bridge)
+    if (!hasDevice(this.bridge.device)) return
+    await removeDevice(this.bridge.device)
+    await uninstallBridgeRules(this.bridge)
   }
 
   async #open(): Promise<VirtualPorts> {
     if (this.#ports !== undefined) return this.#ports
-    const saved = await savedRules()
+    const saved = await savedBridgeRules([this.bridge])
     await removeStaleBridgeRules(saved)
-    this.#ports = new VirtualPorts(this.#bridge, saved, {
+    this.#ports = new VirtualPorts(this.bridge, saved, {
       ...this.#deps,
       serviceOf: (task) => this.#serviceOf(task),
       admits: (client, service) => this.#admits(client, service),

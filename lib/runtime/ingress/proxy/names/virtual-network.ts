@@ -8,6 +8,7 @@ import { isRoutedBridge } from '../../../../model/routed/network.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { namesOn } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge } from '../../../drivers/container-names.js'
+import { forwardsWithin } from '../../../drivers/engine-rules.js'
 import type { ProxyContext } from '../context.js'
 import type { AddressBook } from './address-book.js'
 import { isOn, type LocalContainers } from './containers.js'
@@ -17,7 +18,7 @@ import { isForwarding } from './firewall.js'
 import type { PortRedirects } from './redirects.js'
 import type { NetworkView } from './resolve-name.js'
 import { RoutedNames } from './routed-names.js'
-import type { BridgeRules, DirectPort, VirtualPort } from './rules.js'
+import { type BridgeRules, type DirectPort, isInstalled, type VirtualPort } from './rules.js'
 import { rulesMax, VirtualPorts } from './virtual-ports.js'
 
 export interface NetworkDeps {
@@ -45,6 +46,8 @@ export class VirtualNetwork implements NetworkView {
   #routed: RoutedNames | undefined
   /** The kernel has refused the rules for direct connections. */
   #isProxyOnly = false
+  /** False after a flush of the firewall has removed the engine's rule that lets direct connections pass. */
+  #isForwarded: boolean
   /** An earlier proxy served this bridge, and the leader's list of services has not arrived since. */
   #isTakingOver: boolean
 
@@ -61,6 +64,13 @@ export class VirtualNetwork implements NetworkView {
     this.redirects = this.#ports.redirects
     this.#book = this.#ports.book
     this.#isTakingOver = this.#ports.isInherited
+    this.#isForwarded = forwardsWithin(saved, bridge.device)
+  }
+
+  /** Makes the next `sync` fit the rules to `saved`, the output of iptables-save. */
+  check(saved: string): void {
+    if (!isInstalled(this.bridge.device, saved)) this.redirects.forget()
+    this.#isForwarded = forwardsWithin(saved, this.bridge.device)
   }
 
   /**
@@ -134,7 +144,7 @@ export class VirtualNetwork implements NetworkView {
    */
   async #directRules(): Promise<BridgeRules['direct']> {
     const { bridge } = this
-    if (this.#isProxyOnly || bridge.separatesContainers) return undefined
+    if (this.#isProxyOnly || !this.#isForwarded || bridge.separatesContainers) return undefined
     const ports: DirectPort[] = []
     for (const service of this.#services.values()) {
       const own = await this.#deps.direct.portsOf(service, bridge)

@@ -8,17 +8,15 @@ import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../../base/errors.js'
 import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
-import { savedRules } from '../../../drivers/net-tools.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { ConnectionActivity } from '../drain-rules.js'
 import type { DirectConnections } from '../drains.js'
 import { isOn, LocalContainers } from './containers.js'
 import { DirectPaths } from './direct-paths.js'
 import { type DnsResolution, DnsServer, type DnsZone } from './dns-server.js'
-import { deviceForm, removeStaleBridgeRules, uninstallBridgeRules } from './firewall.js'
+import { deviceForm, removeStaleBridgeRules, savedBridgeRules, uninstallBridgeRules } from './firewall.js'
 import type { NetworkIsolation } from './isolation.js'
 import { resolveDnsName } from './resolve-name.js'
-import { isInstalled } from './rules.js'
 import { TaskRange } from './task-range.js'
 import { VirtualNetwork } from './virtual-network.js'
 
@@ -196,7 +194,8 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   }
 
   async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
-    const [context, containers, saved] = [this.#context, this.#containers, await savedRules()]
+    const [context, containers] = [this.#context, this.#containers]
+    const saved = await savedBridgeRules([bridge], this.#isolation.chains)
     await removeStaleBridgeRules(saved)
     this.#isolation.check(saved)
     const zone: DnsZone = {
@@ -247,8 +246,8 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   async #repair(): Promise<void> {
     if ((this.#containers.all.size === 0 && !this.#range.isInUse) || this.#isFrozen) return
     await this.#direct.sample()
-    const saved = await savedRules()
-    for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
+    const saved = await savedBridgeRules([...this.#served(), this.#range.bridge], this.#isolation.chains)
+    for (const network of this.#networks.values()) network.check(saved)
     this.#range.check(saved)
     this.#isolation.check(saved)
     await this.#sync(this.#bridges().values())
