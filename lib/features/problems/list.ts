@@ -141,7 +141,7 @@ function present(root: DatedProblem, effects: readonly DatedProblem[], isStale: 
     severity,
     ...([root, ...effects].some(isOutage) && { outage: true }),
     title: truncateText(title, textCharsMax),
-    detail: truncateText(detail, textCharsMax),
+    detail: truncateText(detail.trim().replace(/\s*\n\s*/g, ' '), textCharsMax),
     remedy: truncateText(withFlag(root.remedy, root), textCharsMax),
     since: new Date(root.sinceMs),
     ...inNamespace(scope),
