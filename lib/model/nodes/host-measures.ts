@@ -44,6 +44,7 @@ export const hostThresholds = {
 /** The part of a node's load that is evaluated. */
 interface HostHealthMetrics {
   readonly diskFreeBytes?: number
+  readonly engineDiskFreeBytes?: number
   readonly syncMs?: number
   readonly writeAgeMs?: number
   readonly certificateEnds?: Date
@@ -86,11 +87,18 @@ export const hostMeasures = {
   disks: {
     limits: hostThresholds.diskFreeBytes,
     badness: 'low',
-    value: ({ diskFreeBytes }) => diskFreeBytes,
-    describe: (free) => `has ${formatMemory(free)} free`,
+    value: leastFreeBytes,
+    // Two measurements of the same disk differ a little.
+    describe: (free, { diskFreeBytes = Infinity }) =>
+      `has ${formatMemory(free)} free${free < 0.9 * diskFreeBytes ? " for Docker's data" : ''}`,
     remedy: 'free disk space there, or enlarge the disk; logs and upgrades need 2 GiB',
   },
 } as const satisfies Record<string, HostMeasure>
+
+/** The free space for the data directory or for the engine's data, whichever is less. */
+export function leastFreeBytes({ diskFreeBytes: own, engineDiskFreeBytes: engine }: HostHealthMetrics): number | undefined {
+  return own === undefined || engine === undefined ? (own ?? engine) : Math.min(own, engine)
+}
 
 export function reachesThreshold({ badness, limits }: HostMeasure, value: number, limit: 'watch' | 'stop'): boolean {
   return badness === 'high' ? value >= limits[limit] : value <= limits[limit]

@@ -50,6 +50,11 @@ export interface DriverStatus {
    * @internal
    */
   readonly setAside?: readonly SetAsideContainer[]
+  /**
+   * Sent with the node's load, and never stored.
+   * @internal
+   */
+  readonly health?: { readonly engineDiskFreeBytes?: number; readonly liveRestore?: boolean }
 }
 
 /** A peer's release, and the highest feature level that it supports. */

@@ -17,7 +17,7 @@ export type FindingReason =
   | { readonly code: 'single-manager-reachable'; readonly nodes: readonly string[]; readonly manager: string }
   /** For `limit-exceeded`, the finding's `check` says what was measured. */
   | {
-      readonly code: 'nodes-unreachable' | 'limit-exceeded' | 'runtime-end-of-life' | 'mtu-too-large'
+      readonly code: 'nodes-unreachable' | 'limit-exceeded' | 'runtime-end-of-life' | 'mtu-too-large' | 'no-live-restore'
       readonly nodes: readonly string[]
       readonly details: readonly string[]
     }
@@ -101,6 +101,7 @@ export function describeFindingReason(reason: FindingReason): string {
     case 'limit-exceeded':
     case 'runtime-end-of-life':
     case 'mtu-too-large':
+    case 'no-live-restore':
     case 'route-certificates':
       return listOf(reason.details)
     case 'managers-partitioned':

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.js'
+import { leastFreeBytes } from '../../model/nodes/host-measures.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
@@ -117,6 +118,8 @@ function differs(a: LoadRow, b: LoadRow): boolean {
     Math.abs(a.lagMs - b.lagMs) > lagDifferenceMs ||
     isLagging(a) !== isLagging(b) ||
     a.writeAgeMs !== b.writeAgeMs ||
+    a.liveRestore !== b.liveRestore ||
+    moved(leastFreeBytes(a) ?? 0, leastFreeBytes(b) ?? 0) ||
     moved(a.memoryFreeBytes, b.memoryFreeBytes)
   )
 }

@@ -245,6 +245,8 @@ export class PeerGossip implements AsyncDisposable {
       lagMs,
       ...(reported.sustainedLagMs !== undefined && { sustainedLagMs: reported.sustainedLagMs }),
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
+      ...(reported.engineDiskFreeBytes !== undefined && { engineDiskFreeBytes: reported.engineDiskFreeBytes }),
+      ...(reported.liveRestore !== undefined && { liveRestore: reported.liveRestore }),
       ...(syncMs !== undefined && { syncMs }),
       ...(reported.writeAgeMs !== undefined && { writeAgeMs: reported.writeAgeMs }),
       ...(datagrams !== undefined && { datagrams }),

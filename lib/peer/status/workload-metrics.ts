@@ -11,6 +11,7 @@ import type { MetricLabels, MetricValues, PrometheusSample } from '../../feature
 import { failedRuns } from '../../model/apps/failed-runs.js'
 import { nameKey } from '../../model/apps/lease.js'
 import { unscopedData } from '../../model/data/volume.js'
+import { leastFreeBytes } from '../../model/nodes/host-measures.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { CacheStatus } from '../../protocol/contract/apps/cache.js'
@@ -88,7 +89,7 @@ export function workloadMetrics({
     ...seriesOf(nodes, ofNode, {
       skein_node_disk_write_age_seconds: ({ load }) => load && (load.writeAgeMs ?? 0) / 1_000,
       skein_node_certificate_end_seconds: ({ load }) => secondsOf(load?.certificateEnds),
-      skein_node_disk_free_bytes: ({ load }) => load?.diskFreeBytes,
+      skein_node_disk_free_bytes: ({ load }) => load && leastFreeBytes(load),
       skein_node_event_loop_lag_seconds: ({ load }) => load?.sustainedLagMs && load.sustainedLagMs / 1_000,
       skein_node_overloaded: ({ load }) => load && isLagging(load),
     }),

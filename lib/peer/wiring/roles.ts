@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
 import { isReplaced } from '../../base/installation.js'
 import { systemRandom } from '../../base/system.js'
+import { tryCallback } from '../../base/user-code.js'
 import { taskBlobs } from '../../features/blobs/index.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import { Agent } from '../../runtime/agent/index.js'
@@ -194,12 +195,17 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     datagrams: () => (peer.options.datagrams ? peer.membership?.hasDatagrams : undefined),
     certificate: () => peer.ownKeys().credentials.certificate,
   })
+  const engine = peer.options.drivers.find(({ store }) => store !== undefined)
   gossip.meterLoad(peer.agent, (lag) => {
+    const { liveRestore, ...engineDisk } = tryCallback('driver status', () => engine?.status?.().health) ?? {}
     const closedPorts = peer.ingress?.closedPorts()
     const untrustedProxies = peer.ingress?.untrustedProxies.read(peer.clock.now()) ?? []
     return {
       ...health.sample(lag),
       ...platform(),
+      ...engineDisk,
+      // A peer that does not keep its containers through its own restart is not expected to through the engine's.
+      ...(peer.options.keepTasks && liveRestore !== undefined && { liveRestore }),
       ...(closedPorts && { closedPorts }),
       ...(untrustedProxies.length > 0 && { untrustedProxies }),
       ...(isReplaced() && { isReplaced: true }),

@@ -75,6 +75,16 @@ export interface NodeLoad {
    * @since 0.2.0
    */
   readonly diskFreeBytes?: number
+  /**
+   * Free bytes on the fullest disk that holds Docker's volumes, images or containers. Absent if the peer cannot see them.
+   * @since 0.10.0
+   */
+  readonly engineDiskFreeBytes?: number
+  /**
+   * Whether Docker's `live-restore` is on. Only a peer with `keepTasks` reports it.
+   * @since 0.10.0
+   */
+  readonly liveRestore?: boolean
   /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
   readonly syncMs?: number
   /**

@@ -1,6 +1,6 @@
 /**
- * The checks of `skein doctor` for a Node.js version past its end of life, and for container networks whose MTU exceeds the
- * host's. Pure.
+ * The checks of `skein doctor` for a Node.js version past its end of life, for container networks whose MTU exceeds the host's,
+ * and for Docker's `live-restore`. Pure.
  */
 
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
@@ -10,7 +10,14 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import { checkWarning, namesOf, nodeNames } from './findings.js'
 
 export function findPlatform(nodes: readonly Node[], wallMs: number): readonly Finding[] {
-  return [...findRuntimes(nodes, wallMs), ...findMtus(nodes)]
+  return [...findRuntimes(nodes, wallMs), ...findMtus(nodes), ...findLiveRestore(nodes)]
+}
+
+function findLiveRestore(nodes: readonly Node[]): readonly Finding[] {
+  const bad = nodes.filter(({ load }) => load?.liveRestore === false)
+  const details = [`live-restore is off on ${namesOf(bad)}, so a restart or an update of Docker stops the containers`]
+  const remedy = 'add "live-restore": true to /etc/docker/daemon.json, and run: sudo systemctl reload docker'
+  return bad.length === 0 ? [] : [checkWarning('runtime', { code: 'no-live-restore', nodes: nodeNames(bad), details }, remedy)]
 }
 
 function findRuntimes(nodes: readonly Node[], wallMs: number): readonly Finding[] {

@@ -35,6 +35,7 @@ export const allowedFields = {
       'syncMs',
       'writeAgeMs',
       'diskFreeBytes',
+      'engineDiskFreeBytes',
       'datagrams',
       'clockAheadMs',
     ),

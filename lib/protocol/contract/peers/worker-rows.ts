@@ -43,6 +43,9 @@ export const loadPeriodMs = 60_000
 export interface OwnHealth {
   /** Free bytes on the data directory's disk. Absent without a directory, or if the system does not report it. */
   readonly diskFreeBytes?: number
+  /** Free bytes on the fullest disk of the container engine. Absent before release 0.10.0, as is `liveRestore`. */
+  readonly engineDiskFreeBytes?: number
+  readonly liveRestore?: boolean
   /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
   readonly syncMs?: number
   /** How long the oldest unfinished write to the data directory has waited. */
@@ -119,6 +122,8 @@ export const readLoadRow = object({
   lagMs: number,
   sustainedLagMs: optional(natural),
   diskFreeBytes: optional(natural),
+  engineDiskFreeBytes: optional(natural),
+  liveRestore: optional(boolean),
   syncMs: optional(natural),
   writeAgeMs: optional(natural),
   datagrams: optional(boolean),

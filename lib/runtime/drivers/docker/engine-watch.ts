@@ -1,4 +1,5 @@
 /** Finds out whether the engine can take containers: it responds in time, is recent enough, and has disk space. */
+import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { driverPhrases } from '../../../model/legacy-text/tasks.js'
@@ -132,8 +133,17 @@ export class EngineWatch {
       return { trouble: messageOf(error) }
     }
     const { DockerRootDir, layersDir } = this.#info
-    const trouble = (await diskProblem(DockerRootDir)) ?? (layersDir && (await diskProblem(layersDir)))
-    return { runtime, ...(trouble !== undefined && { trouble }) }
+    // A directory is not visible if the engine runs in a virtual machine, or the peer in a container. Only root sees whether the
+    // volumes have a disk of their own.
+    const dirs = [DockerRootDir, layersDir ?? '', `${DockerRootDir}/volumes`]
+    const disks = await Promise.all(dirs.map((dir) => (dir === '' ? undefined : statfs(dir).catch(() => undefined))))
+    const trouble = diskProblem(DockerRootDir, disks[0]) ?? (layersDir && diskProblem(layersDir, disks[1]))
+    const free = disks.flatMap((disk) => (disk?.blocks ? disk.bavail * disk.bsize : []))
+    const health = {
+      ...(free.length > 0 && { engineDiskFreeBytes: Math.min(...free) }),
+      ...(!hidesBridges(this.#info) && { liveRestore: this.hasLiveRestore }),
+    }
+    return { runtime, health, ...(trouble !== undefined && { trouble }) }
   }
 
   async #readLiveRestore(): Promise<void> {
@@ -142,9 +152,7 @@ export class EngineWatch {
   }
 }
 
-async function diskProblem(dir: string): Promise<string | undefined> {
-  // The directory is not visible if the engine runs in a virtual machine, or the peer in a container.
-  const disk = await statfs(dir).catch(() => undefined)
+function diskProblem(dir: string, disk: StatsFs | undefined): string | undefined {
   if (disk === undefined) return undefined
   const hasInodes = disk.files === 0 || disk.ffree > 0
   if (hasInodes && disk.bavail * disk.bsize >= freeBytesMin) return undefined
