@@ -24,7 +24,7 @@ export const driverStatusSchema = openObject({
   namesObstacle: optional(line),
   allowsPrivileged: optional(flag()),
   setAside: optional(listOf(setAside, setAsideReportedMax, 'containers')),
-} satisfies Record<keyof DriverStatus, unknown>) as GenericSchema<unknown, DriverStatus>
+} satisfies Record<Exclude<keyof DriverStatus, 'health'>, unknown>) as GenericSchema<unknown, DriverStatus>
 
 const descriptionSchema = openObject({
   hostname: line,

@@ -261,8 +261,10 @@ function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, with
     })
     .sort((a, b) => sign * (b.value - a.value))
   const bad = measured.filter((each) => reachesThreshold(measure, each.value, 'watch'))
+  // A peer needs no space on the engine's disk to start again.
+  const ownValue = (each: (typeof bad)[number]) => (check === 'disks' ? (each.load.diskFreeBytes ?? Infinity) : each.value)
   const isStop = bad.some(
-    (each) => reachesThreshold(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
+    (each) => reachesThreshold(measure, ownValue(each), 'stop') && (each.node.role === 'manager' || each.node.id === next),
   )
   const details = bad.map((each) => `${each.node.name} ${describe(each.value, each.load)}`)
   const reason = { code: 'limit-exceeded', nodes: bad.map(({ node }) => node.name), details } as const

@@ -15,7 +15,7 @@ import {
   unknownBecause,
 } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
-import { hostThresholds, listOf } from '../../../model/nodes/host-measures.js'
+import { hostThresholds, leastFreeBytes, listOf } from '../../../model/nodes/host-measures.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
@@ -62,7 +62,7 @@ export function* findDisks({ view }: ProblemContext): Generator<FoundProblem> {
 
 export function endOfFiller(context: ProblemContext, subject: string): ProblemOutcome {
   const [node, service] = headOf(subject)
-  const freeBytes = context.load(node)?.diskFreeBytes ?? 0
+  const freeBytes = leastFreeBytes(context.load(node) ?? {}) ?? 0
   const result =
     freeBytes > hostThresholds.diskFreeBytes.stop
       ? recovered
