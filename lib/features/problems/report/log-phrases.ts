@@ -3,6 +3,7 @@
  * it shows the phrase from this list that the message starts with. A message that is new or reworded is merely withheld.
  */
 export const logPhrases: readonly string[] = [
+  'Docker has lost its firewall rules',
   'UDP traffic between this node and others is blocked: probes use TCP until UDP works again',
   'a Raft snapshot failed, so the log keeps growing',
   'a blob was not copied',

@@ -42,12 +42,17 @@ async function readWritesRules(device: string): Promise<boolean> {
     const flags = await read(`/proc/${pid}/cmdline`)
     const path = /\0--config-file[=\0]([^\0]+)/.exec(flags)?.[1] ?? '/etc/docker/daemon.json'
     const config = await readFile(path, 'utf8').catch(({ code }) => (code === 'ENOENT' ? '' : undefined))
-    answers.push(config !== undefined && !disablesRules(flags, config))
+    answers.push(config !== undefined && !mayLackRules(flags, config))
   }
   return answers.length > 0 && answers.every(Boolean)
 }
 
-/** @param flags The arguments of dockerd, each followed by a NUL. @param config The text of its daemon.json. Pure. */
-export function disablesRules(flags: string, config: string): boolean {
-  return /\0--iptables=(?:0|f|false)\0/i.test(flags) || /"iptables"\s*:\s*false/.test(config)
+/**
+ * Whether a healthy engine may have no rules that the host's iptables sees. A snap brings its own iptables, which may use the
+ * other backend. Pure.
+ * @param flags The arguments of dockerd, each followed by a NUL.
+ * @param config The text of its daemon.json.
+ */
+export function mayLackRules(flags: string, config: string): boolean {
+  return /\0--iptables=(?:0|f|false)\0|\/snap\//i.test(flags) || /"iptables"\s*:\s*false/.test(config)
 }
