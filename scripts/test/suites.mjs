@@ -104,6 +104,7 @@ const named = {
     'system/rebuild/databases',
     'system/rebuild/faults',
     'system/rebuild/servers',
+    'system/engine/firewall',
     'system/engine/off-site',
     'system/engine/removed-node',
     'system/traffic/vite-shop',
@@ -326,7 +327,13 @@ const containerTests = [
 ]
 
 /** The files of `release` that depend on the engine's version or image store. They run on the installed engine and on the newest. */
-const onEachEngine = ['system/engine/image-pins', 'system/engine/outside-events', 'system/routed/faults', ...restoreKills]
+const onEachEngine = [
+  'system/engine/firewall',
+  'system/engine/image-pins',
+  'system/engine/outside-events',
+  'system/routed/faults',
+  ...restoreKills,
+]
 
 /** These container tests never run on the installed engine. The long ones run alone, so a second run would cost too much. */
 const onlyOnNewestEngine = ['system/engine/version', 'system/routed/patroni', 'system/swarm']

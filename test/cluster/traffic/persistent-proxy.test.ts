@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, renameSync, rmSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { Agent, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -34,9 +34,18 @@ t.test('an ingress node keeps serving while its peer is restarted and upgraded',
   const program = install(`${home}/software`)
   const nodeFlags = ['--dir', `${home}/door`, '--listen', `${edgeAddress}:${await freePort()}`, '--http-port', String(httpPort)]
   const join = ['--join', await manager.invite('worker'), '--no-docker']
+  // The peer and its proxy load a private copy of a small system library, which the test can update.
+  const library = /\/\S+\/lib(?:gcc_s|m)[-.\d]*\.so[.\d]*$/m.exec(readFileSync('/proc/self/maps', 'latin1'))?.[0]
+  const env = { ...process.env, LD_PRELOAD: library && `${home}/libcopy.so.1` }
+  const updateLibrary = (from: string) => {
+    copyFileSync(from, `${home}/next`)
+    renameSync(`${home}/next`, `${home}/libcopy.so.1`)
+  }
+  if (library !== undefined) updateLibrary(library)
   // Starts the peer, and returns a function that stops it with a signal.
   const up = async (...flags: string[]) => {
     const child = spawn(process.execPath, [program, 'up', ...nodeFlags, ...join, ...flags], {
+      env,
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     t.teardown(() => child.kill('SIGKILL'))
@@ -84,6 +93,13 @@ t.test('an ingress node keeps serving while its peer is restarted and upgraded',
   // The upgrade starts a new proxy, while the old one still serves its open connection.
   t.equal(proxies().length, 2)
   await stopPeer('SIGTERM')
+  if (library !== undefined) {
+    const before = proxies()
+    updateLibrary(library)
+    stopPeer = await up('--keep-tasks')
+    t.equal(proxies().filter((name) => !before.includes(name)).length, 1, 'so does the update of a library')
+    await stopPeer('SIGTERM')
+  }
   stopPeer = await up()
   over.abort()
   await Promise.all(clients)

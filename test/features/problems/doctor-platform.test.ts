@@ -39,3 +39,9 @@ t.test("doctor warns of a Docker bridge whose MTU exceeds the default route's", 
     { check: 'mtu', state: 'watch', text: /1500 .* 1450/, remedy: /"mtu": 1450/ },
   ])
 })
+
+t.test("doctor warns where Docker's live-restore is known to be off", async (t) => {
+  const nodes = [node('a', { liveRestore: false }), node('b', { liveRestore: true }), node('older', {})]
+  t.match(findPlatform(nodes, 0), [{ state: 'watch', text: /^live-restore is off on a,/, remedy: /systemctl reload docker$/ }])
+  t.strictSame(findPlatform(nodes.slice(1), 0), [])
+})

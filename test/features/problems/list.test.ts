@@ -336,3 +336,17 @@ t.test('a backup problem is listed after a node problem, which may be its cause'
   const found = (['backup', 'node'] as const).map((kind) => ({ ...common, kind, id: kind as never }))
   t.match(listFor(found, { seesCluster: true }), [{ kind: 'node' }, { kind: 'backup' }])
 })
+
+t.test("the fuller of a node's disks is listed, and Docker's is named", async (t) => {
+  const sim = web(1).run(10_000)
+  const detailOf = (diskFreeBytes: number, engineDiskFreeBytes: number) =>
+    listOf(sim, { load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, diskFreeBytes, engineDiskFreeBytes }) })[0]?.detail
+  t.match(detailOf(2 ** 40, 2 ** 20), /has 1 MiB free for Docker's data$/)
+  t.match(detailOf(2 ** 20, 2 ** 40), /has 1 MiB free$/)
+  t.match(detailOf(2 ** 20 + 4_096, 2 ** 20), /has 1 MiB free$/, 'both are on the same disk')
+  t.equal(detailOf(2 ** 40, 2 ** 40), undefined)
+})
+
+t.test('an error of several lines is listed as one line', async (t) => {
+  t.match(listOf(web(1).run(10_000), { webhookFailure: 'first\n  second\n' }), [{ detail: /^[^\n]*first second[^\n]*$/ }])
+})

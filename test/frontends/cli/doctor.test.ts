@@ -203,6 +203,13 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       /m2 has 1000 MiB free: free disk space/,
     ],
     ['no room', contextWith([m1, withLoad(m2, { diskFreeBytes: 90 * mebibyte })]), 'disks', 'stop', /m2 has 90 MiB free/],
+    [
+      "no room for Docker's data, which the peer does not need to start again",
+      contextWith([m1, withLoad(m2, { engineDiskFreeBytes: 90 * mebibyte })]),
+      'disks',
+      'watch',
+      /m2 has 90 MiB free for Docker's data/,
+    ],
     ['no room at a worker', contextWith([m1, withLoad(w1, { diskFreeBytes: 0 })]), 'disks', 'watch', /w1 has 0 B free/],
     [
       'the same, and it is to stop',

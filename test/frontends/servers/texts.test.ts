@@ -119,3 +119,9 @@ t.test('any flag and any variable is read as it was written, and no text makes a
   t.doesNotThrow(() => fc.assert(variablesReturn, seeded))
   t.doesNotThrow(() => fc.assert(noThrow, seeded))
 })
+
+t.test('exactly the unit of the peer is exempt from needrestart', async (t) => {
+  const setup = { name: 'skein@a-b.service', dir: serverPaths.dir, adopted: undefined, folder: '0.10.0-a', flags: [] }
+  // In Perl, an unescaped @ would name an array.
+  t.equal(unitFiles(setup)[serverPaths.needrestart]?.split('\n')[1], '$nrconf{override_rc}{qr(^skein\\@a\\-b\\.service$)} = 0;')
+})

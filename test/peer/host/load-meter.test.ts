@@ -17,6 +17,7 @@ t.test(
     let busyPart = 0
     const times = { busy: 0, total: 0 }
     let tasks = 0
+    let engineDiskFreeBytes = 1e10
     const meter = new LoadMeter({
       clock,
       cpuTimes: () => {
@@ -26,7 +27,7 @@ t.test(
       },
       memoryFreeBytes: () => 1_000,
       unreserved: () => ({ unreservedCpuNanos: 1, unreservedMemoryBytes: 1, tasks }),
-      health: () => ({}),
+      health: () => ({ diskFreeBytes: 1e11, engineDiskFreeBytes }),
       publish: (load) => published.push(load),
     })
     meter.start()
@@ -45,6 +46,9 @@ t.test(
     clock.advance(2_000)
     t.equal(published.length, before + 1)
     t.equal(published.at(-1)?.tasks, 3, 'a new task is published at once')
+    engineDiskFreeBytes = 1e8
+    clock.advance(10_000)
+    t.equal(published.at(-1)?.engineDiskFreeBytes, 1e8, 'a disk that fills up does not wait for the minute')
     meter.stop()
     t.equal(clock.pending, 0)
   },

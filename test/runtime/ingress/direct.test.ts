@@ -81,7 +81,7 @@ await t.test(
     const saved = install().replaceAll('-I ', '-A ')
     t.same([devicesIn(saved), readRules('br-1', saved).ports], [['br-1'], []])
     for (const script of [installScript(bridge, plain, saved), removeScript(bridge, saved)])
-      t.match(script, /-D POSTROUTING .*\n-X SKEIN_TO-br-1\n-X SKEIN_FROM-br-1\n/)
+      t.match(script, /-X SKEIN_TO-br-1\n:SKEIN_FROM-br-1 .*\n-D POSTROUTING .*\n-X SKEIN_FROM-br-1\n/)
     t.notMatch(installScript(bridge, plain, ''), /SKEIN_|conntrack/)
   },
 )

@@ -11,7 +11,7 @@ const [skip, timeout] = [serversBlocker() ?? false, 600_000]
 t.setTimeout(timeout)
 
 const listInstalledFiles =
-  'ls -d /opt/skein /var/lib/skein /etc/skein* /etc/systemd/system/skein* /usr/local/bin/skein 2>/dev/null; true'
+  'ls -d /opt/skein /var/lib/skein /etc/skein* /etc/needrestart /etc/systemd/system/skein* /usr/local/bin/skein 2>/dev/null; true'
 const peerProcDir = '/proc/$(systemctl show -P MainPID skein)'
 
 t.test('two servers', { skip, timeout }, async (t) => {
