@@ -2,7 +2,10 @@
  * Recognises Docker's own iptables rules. A flush of the host's firewall removes them, and Docker restores them only when it
  * starts (moby/moby#12294). `saved` is the output of iptables-save. Pure.
  */
-import { unreadableTables } from './own-chains.js'
+import { type OwnChain, unreadableTables } from './own-chains.js'
+
+/** `saved` must cover the tables of these chains. */
+export const engineChains = (['filter', 'nat'] as const).map((table): OwnChain => ({ table, name: 'DOCKER', hooks: [] }))
 
 /** Whether the engine has its rules for these bridges. Undefined if that cannot be seen. */
 export function hasEngineRules(saved: string, devices: readonly string[]): boolean | undefined {

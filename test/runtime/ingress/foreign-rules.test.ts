@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { mayLackRules } from '../../../lib/runtime/drivers/docker/host/lost-rules.js'
-import { forwardsWithin, hasEngineRules } from '../../../lib/runtime/drivers/engine-rules.js'
+import { engineChains, forwardsWithin, hasEngineRules } from '../../../lib/runtime/drivers/engine-rules.js'
 import { hookLines, isHooked, type OwnChain, readSaved, removeLines } from '../../../lib/runtime/drivers/own-chains.js'
 
 const chain: OwnChain = { table: 'filter', name: 'OWN', hooks: ['INPUT -i br-1'] }
@@ -63,7 +63,7 @@ t.test("Docker's rules count as lost if those of a bridge, of FORWARD or of nat 
     t.equal(hasEngineRules(nat + filter, ['br-1', 'br-2']), false)
     t.equal(hasEngineRules(`# unreadable nat\n${filter}`, ['br-1']), true)
   }
-  t.equal(hasEngineRules('# unreadable filter\n', ['br-1']), undefined)
+  for (const refusal of refusals) t.equal(hasEngineRules(await readSaved(async () => refusal, engineChains), ['br-1']), undefined)
 })
 
 t.test('connections bypass the proxy only where the firewall is known to pass them', async (t) => {

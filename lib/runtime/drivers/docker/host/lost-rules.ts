@@ -1,6 +1,6 @@
 /** Finds out whether a flush of the host's firewall has removed the engine's rules, which only its restart brings back. */
 import { readdir, readFile } from 'node:fs/promises'
-import { hasEngineRules } from '../../engine-rules.js'
+import { engineChains, hasEngineRules } from '../../engine-rules.js'
 import { hasDevice, savedRules } from '../../net-tools.js'
 import type { EngineInfo } from '../engine-watch.js'
 
@@ -23,7 +23,7 @@ export async function lacksEngineRules(
   if (!hasDevice(device)) return false
   const hasRules = info.FirewallBackend?.Driver.startsWith('nftables')
     ? await ruleset().then((text) => text === '' || /^table ip docker-bridges /m.test(text))
-    : await savedRules([]).then(
+    : await savedRules(engineChains).then(
         (saved) => hasEngineRules(saved, devices),
         () => undefined,
       )
