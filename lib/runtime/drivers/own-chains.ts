@@ -24,7 +24,7 @@ const refusals = [absent, noTarget, unparsable]
 export async function readSaved(run: RunTool, chains: readonly OwnChain[]): Promise<string> {
   const save = async (...args: string[]): Promise<string | undefined> => {
     const text = await run('iptables-save', args, refusals)
-    return typeof text === 'string' && !/^# Table .(?:raw|mangle|nat|filter). /m.test(text) ? text : undefined
+    return typeof text === 'string' && !/^# Table .(?:raw|mangle|nat|filter). is incompatible/m.test(text) ? text : undefined
   }
   let saved = await save()
   if (saved !== undefined) return saved

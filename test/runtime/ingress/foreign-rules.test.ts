@@ -46,6 +46,11 @@ t.test('in a table that can be printed, duplicate hooks are replaced with one, a
   t.strictSame(hookLines(chain, await readSaved(async () => saved, [chain])), [unhook, unhook, hook])
 })
 
+t.test("another program's native chain does not make its table unreadable", async (t) => {
+  const saved = "# Table `filter' contains incompatible base-chains, use 'nft' tool to list them.\n*filter\nCOMMIT\n"
+  t.equal(await readSaved(async () => saved, [chain]), saved)
+})
+
 const nat = '-A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER\n'
 const filters = {
   '20.10': '-A FORWARD -j DOCKER-ISOLATION-STAGE-1\n-A FORWARD -o br-1 -j DOCKER\n-A FORWARD -i br-1 -o br-1 -j ACCEPT\n',
