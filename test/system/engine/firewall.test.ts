@@ -80,6 +80,17 @@ t.test('after a flush, neighbours are reached through the proxy, and a restart o
   t.match(await skein('doctor --host'), { code: 0 })
 })
 
+t.test('on a node without containers, a loss that doctor has found is cleared without doctor', long, async (t) => {
+  const { host, skein, isListed } = await start(t)
+  await host.sh('nft flush ruleset')
+  t.match(await skein('doctor --host'), { code: 1, text: 'Docker has lost' })
+  await eventually('the status names the cause', isListed)
+  await host.engine.kill('SIGTERM')
+  await host.engine.start()
+  await sleep(checkMs) // while the engine is down, that hides the warning
+  await t.resolves(eventually('the problem is resolved', async () => !(await isListed())))
+})
+
 for (const flag of ['--iptables=false', '--firewall-backend=nftables'])
   t.test(`an engine with ${flag} raises no false alarm`, long, async (t) => {
     const hasBackends = Number.parseInt((await shared.docker.version()).Version, 10) >= 29

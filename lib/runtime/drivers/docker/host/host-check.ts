@@ -121,6 +121,7 @@ export class HostChecker {
     const warning = isLost ? `${lostRules.text}; ${lostRules.remedy}` : undefined
     if (warning === this.warning || this.#closing.signal.aborted) return isLost
     this.warning = warning
+    this.watchLater() // on a node without containers, nothing else would clear the warning
     if (warning !== undefined) this.#deps.logger.warn({}, warning)
     this.#deps.statusChanged()
     return isLost
