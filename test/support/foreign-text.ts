@@ -9,6 +9,7 @@ export const foreignText = {
     'control/client/connection/call-managers.ts': 1,
     'control/manager/api/audit.ts': 1,
     'features/backup/leader/schedule-controller.ts': 1,
+    'features/problems/list.ts': 1,
     'features/problems/report/recent-log.ts': 1,
     'features/stacks/run/open-release.ts': 1,
     'features/volumes/transfers/data-hints.ts': 1,
@@ -48,6 +49,7 @@ export const foreignText = {
     'runtime/drivers/docker/data/mover.ts': 2,
     'runtime/drivers/docker/disk/sizes.ts': 1,
     'runtime/drivers/docker/exec.ts': 1,
+    'runtime/drivers/docker/host/lost-rules.ts': 1,
     'runtime/drivers/docker/host/nftables.ts': 6,
     'runtime/drivers/docker/images/credential-helpers.ts': 1,
     'runtime/drivers/docker/images/image-pull.ts': 2,
@@ -83,5 +85,6 @@ export const foreignText = {
     'runtime/ingress/proxy/http/container-listeners.ts': 1,
     'runtime/ingress/proxy/names/direct-paths.ts': 1,
     'runtime/drivers/net-tools.ts': 1,
+    'runtime/drivers/own-chains.ts': 2,
   },
 }

@@ -224,7 +224,10 @@ t.test('when the link pool stops, a batched heartbeat is rejected and leaves no 
 t.test('every field of a description reaches the leader, and is recorded from its feature level on', async (t) => {
   const atLevel3 = { runtime: 'Docker', trouble: 'down', namesObstacle: 'no iptables', allowsPrivileged: true }
   const atLevel6 = { ...atLevel3, warning: 'slow' }
-  const docker: Required<DriverStatus> = { ...atLevel6, setAside: [{ name: 'db.1', service: 'db', reason: 'missing' }] }
+  const docker: Required<Omit<DriverStatus, 'health'>> = {
+    ...atLevel6,
+    setAside: [{ name: 'db.1', service: 'db', reason: 'missing' }],
+  }
   const description: Required<NodeDescription> = {
     ...hello.description,
     drivers: ['docker'],

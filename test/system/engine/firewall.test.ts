@@ -94,7 +94,7 @@ t.test('on a node without containers, a loss that doctor has found is cleared wi
 for (const flag of ['--iptables=false', '--firewall-backend=nftables'])
   t.test(`an engine with ${flag} raises no false alarm`, long, async (t) => {
     const hasBackends = Number.parseInt((await shared.docker.version()).Version, 10) >= 29
-    if (flag.includes('nftables') && !hasBackends) return t.pass('this engine has only iptables')
+    if (flag.includes('nftables') && !hasBackends) return void t.pass('this engine has only iptables')
     const { host, cluster, skein, reaches, isListed } = await start(t, { flags: [flag, '--ip-forward=false'] })
     await deploy(cluster, server('web', ['net']), server('db', ['net']))
     t.notMatch((await skein('doctor --host')).text, 'has lost')
