@@ -72,6 +72,15 @@ for (const [name, disturb] of Object.entries<(peer: Peer) => Promise<unknown>>({
     t.strictSame([await second, await releaseOutcomesOf(peer)], ['succeeds', ['succeeded', 'succeeded']])
   })
 
+t.test('a release does not fail for a later update of a service that it has seen to work', async (t) => {
+  const { peer, deploy, serving } = await startShop(t, 60_000)
+  await deploy(1, job, {}, old)
+  const second = resultCodeOf(deploy(2, job, {}, { old: inline('serve3') }))
+  await pass(30_000)
+  await peer.services.update('shop_old', (spec) => ({ ...spec, task: { ...spec.task, env: { A: '1' } } }))
+  t.strictSame([await second, await releaseOutcomesOf(peer), serving.has(2)], ['succeeds', ['succeeded', 'succeeded'], true])
+})
+
 t.test('a deploy of one service is a target for a rollback once the others have come up', async (t) => {
   const { peer, deploy } = await startShop(t, migrationMs)
   await deploy(1, job, {}, old)

@@ -116,6 +116,11 @@ export interface Rollout {
    * @since 0.10.0
    */
   readonly restartOf?: number
+  /**
+   * The newest replaced spec version that had run healthy.
+   * @since 0.10.0
+   */
+  readonly lastGoodVersion?: number
   /** A line for each access rule of a route that the rollback removed or changed. Absent if none, and after the next write. */
   readonly warnings?: readonly string[]
   /**

@@ -162,7 +162,7 @@ export type Goal =
       /** New tasks must run for the whole of `update.monitorMs`, even outside a rollout or with a short timeout. */
       readonly awaitsProof?: boolean | undefined
       /**
-       * As in a stack deploy: a stop counts as success once the version has worked. For a `bystander`, any stop or later deploy does.
+       * As in a stack deploy: a stop or a later deploy counts as success once the version has worked, and for a `bystander` at once.
        * @since 0.10.0
        */
       readonly inRelease?: 'awaited' | 'bystander' | undefined

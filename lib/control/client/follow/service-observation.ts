@@ -41,7 +41,8 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
     : reading.tasks
   // `acceptsPause`: while the rollout is paused, tasks of any version count. `awaitsRun`: wait for one run of a scheduled job.
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
-  const stopped = stoppedError(service)
+  // A start would not help a release whose version has been replaced.
+  const stopped = goal.inRelease && rolloutInterruptionOf(service, awaited) === 'superseded' ? undefined : stoppedError(service)
   if (isDoneInRelease(goal, service))
     return { checked: { ...progressOfService(service, tasks), isReached: true, onTrial: [] }, failure: undefined }
   // A job that has done its work needs no task.
@@ -62,7 +63,9 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
 function isDoneInRelease({ inRelease, specVersion }: ServiceObservation['goal'], service: Service): boolean {
   const interruption = rolloutInterruptionOf(service, specVersion)
   if (inRelease === 'bystander') return service.stopped !== undefined || interruption === 'superseded'
-  return inRelease === 'awaited' && service.stopped?.hasWorked === true && interruption === undefined
+  if (inRelease === undefined) return false
+  if (interruption === 'superseded') return service.rollout?.lastGoodVersion === specVersion
+  return service.stopped?.hasWorked === true && interruption === undefined
 }
 
 /** A service with a network problem has not converged, although tasks that cannot reach each other may all look healthy. */

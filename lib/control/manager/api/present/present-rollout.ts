@@ -4,7 +4,7 @@ import { serviceReasonOf } from '../../../../model/legacy-text/service.js'
 import { describeServiceReason } from '../../../../model/reasons/service.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../../model/spec/service.js'
 import { openCanaryOf, periodOf, promotionAtMs } from '../../../../model/tasks/canary.js'
-import { hasEnded, isUnderWay, type Rollout as RolloutRecord } from '../../../../model/tasks/rollout.js'
+import { hasEnded, isUnderWay, lastGood, type Rollout as RolloutRecord } from '../../../../model/tasks/rollout.js'
 import { skippedRunText } from '../../../../model/tasks/short-runs.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
@@ -20,6 +20,7 @@ export function presentRollout(
 ): Pick<Service, 'rollout' | 'update'> {
   const { specVersion, done, total, deadlineAtMs, failedTask, rollback, restartOf, isDismissed } = record
   const spec = view.spec(service.id, service.specVersion)
+  const good = lastGood(service.kept)
   const cause = serviceReasonOf(record.reason)
   // Untried: no task has run the new version yet.
   const isUntried = cause?.code === 'rollout-untried'
@@ -49,6 +50,7 @@ export function presentRollout(
     ...(failedTask !== undefined && { failedTask }),
     ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
     ...(restartOf !== undefined && { restartOf }),
+    ...(good && { lastGoodVersion: good.specVersion }),
     ...(warnings.length > 0 && { warnings }),
     ...(isRunSkipped && { isRunSkipped }),
     ...presentCanary(service, record),
