@@ -173,3 +173,25 @@ t.test('takeFrom moves a domain in a namespace without ports, and publishes none
     )
   }),
 )
+
+t.test("takeFrom leaves the old service's probe on its port", (t) =>
+  onSite(1, async (site) => {
+    const { services } = site.admin
+    const [task, route] = [{ image: 'registry.test/web:v1' }, { host: 'shop.test', port: 80 }]
+    const routes = [route, { host: 'api.test', port: 81 }]
+    await services.create({
+      name: 'old',
+      mode: { replicas: 0 },
+      task: { ...task, health: { http: { path: '/health' } } },
+      routes,
+    })
+    const { spec, version } = await services.create({
+      name: 'new',
+      mode: { replicas: 0 },
+      task,
+      routes: [{ ...route, host: 'new.test' }],
+    })
+    await services.replace('new', { ...spec, routes: [route] }, version, { takeFrom: ['old'] })
+    t.match((await services.get('old')).spec, { routes: { length: 1 }, task: { health: { http: { port: 80 } } } })
+  }),
+)

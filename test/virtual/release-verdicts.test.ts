@@ -120,6 +120,43 @@ for (const isRestarted of [false, true])
     },
   )
 
+for (const settings of [job, { ...job, 'x-skein-skip-on-rollback': true }])
+  t.test(
+    `a rollback to a release whose migration failed does not start its held version: ${Object.keys(settings)}`,
+    async (t) => {
+      const { peer, deploy, broken, serving } = await startShop(t)
+      await deploy(1, settings)
+      broken.add(2)
+      await t.rejects(deploy(2, settings))
+      await peer.stacks.rollback('shop')
+      await t.rejects(peer.stacks.rollback('shop', { to: 2 }))
+      await pass(120_000)
+      t.strictSame([...serving], [1])
+    },
+  )
+
+t.test('a failed migration holds back no indirect dependent that its release did not change', async (t) => {
+  const { peer, deploy, broken } = await startShop(t)
+  const more = { api: inline('serve3', { depends_on }), idle: inline('serve1', { depends_on: ['api'], deploy: { replicas: 0 } }) }
+  await deploy(1, job, {}, more)
+  broken.add(2)
+  await t.rejects(deploy(2, job, {}, more))
+  const tool = { name: 'tool', dependsOn: ['shop_api'], task: { driver: 'inline', command: ['serve1'] } }
+  t.match(await peer.services.create(tool, { wait: true }), { running: 1 })
+  t.match(await peer.services.scale('shop_idle', 1, { wait: true }), { running: 1 })
+})
+
+t.test("after a failed release, an update waits for the operator's own migration", async (t) => {
+  const { peer, deploy, broken, serving } = await startShop(t, 100_000)
+  await deploy(1)
+  broken.add(3)
+  await t.rejects(deploy(3))
+  for (const [name, command] of Object.entries({ shop_migrate: 'migrate2', shop_web: 'serve2' }))
+    await peer.services.update(name, (spec) => ({ ...spec, task: { ...spec.task, command: [command] } }))
+  await pass(20_000)
+  t.strictSame([...serving], [1])
+})
+
 t.test('a running retry of a migration is progress, however long it takes', async (t) => {
   const { deploy, broken } = await startShop(t, 100_000)
   const retried = { ...job, restart_policy: { condition: 'on-failure', max_attempts: 0 } }

@@ -9,12 +9,13 @@ import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/healt
 import { isScheduled } from '../../model/spec/migration.js'
 import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import type { Release } from '../../model/stacks/release.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
-import { releaseBehind } from '../../protocol/store/resources/service/migrations.js'
+import { releaseBehind, releaseWriting } from '../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { runningMigrationOf } from './jobs/migration.js'
@@ -67,25 +68,48 @@ export function resumeGate(view: StoreView, service: Service, seen: Seen): Start
 
 /** An operator's start does not wait for a migration that a release began, because the service's version has run alongside it. */
 function runsAlongside(view: StoreView, { spec }: Service, migration: Service): boolean {
-  const run = releaseBehind(view, migration)?.run
+  const behind = releaseBehind(view, migration)
+  const run = behind?.isOwn ? behind.release.run : undefined
   const isStartedByIt =
     run?.failure === undefined && run?.intent.services.some(({ name, starts }) => name === spec.name && starts)
   return run !== undefined && !isStartedByIt
 }
 
+interface PendingMigration extends Required<Dependency> {
+  readonly release: Release
+  /** It runs the spec that the release wrote. */
+  readonly isOwn: boolean
+  readonly hasFailed: boolean
+}
+
 /** The migrations that a release began and that have not succeeded, among those which the service or its dependencies await. */
-export function pendingMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
-  const [reached, pending] = [new Set([service]), new Map<string, Required<Dependency>>()]
+export function pendingMigrationsOf(view: StoreView, service: Service): readonly PendingMigration[] {
+  const [reached, pending] = [new Set([service]), new Map<string, PendingMigration>()]
   for (const { spec, namespace } of reached)
     for (const dependency of spec.dependsOn?.map(resolveDependency) ?? []) {
       const other = view.serviceByName(dependency.service, namespace)
       if (other === undefined) continue
       if (reached.size < servicesAheadMax) reached.add(other)
       const isMigration = dependency.condition === 'service_completed_successfully' && !isScheduled(other.spec)
-      const run = isMigration && releaseBehind(view, other) ? runOf(view, other) : undefined
-      if (run && outcomeOf(run).state !== 'succeeded' && !pending.get(other.id)?.required) pending.set(other.id, dependency)
+      const behind = isMigration ? releaseBehind(view, other) : undefined
+      const run = behind && runOf(view, other)
+      const state = run && outcomeOf(run).state
+      if (behind && state !== undefined && state !== 'succeeded' && !pending.get(other.id)?.required)
+        pending.set(other.id, { ...dependency, ...behind, hasFailed: state === 'failed' })
     }
   return [...pending.values()]
+}
+
+/**
+ * A dependency that a release leaves unchanged keeps running during the migration, so it says nothing about the schema. A version
+ * therefore also waits for the migration of its own release, and for an earlier one that still runs.
+ */
+function indirectMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
+  const own = service.hasPassed || isReverted(service) ? undefined : releaseWriting(view, service)
+  if (own === undefined) return []
+  return pendingMigrationsOf(view, service).filter(
+    ({ release, hasFailed }) => release === own || (release.stack === own.stack && release.number < own.number && !hasFailed),
+  )
 }
 
 /** True if the current task template no longer waits for a dependency. The leader then records that in `hasPassed`. */
@@ -104,8 +128,7 @@ function conditionsGate(view: StoreView, service: Service, spec: ResolvedService
 
 function dependenciesGate(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
   const dependencies = service.spec.dependsOn?.map(resolveDependency) ?? []
-  // A dependency that a release leaves unchanged keeps running during the migration, so it says nothing about the schema.
-  const indirect = (service.hasPassed || isReverted(service) ? [] : pendingMigrationsOf(view, service)).filter(
+  const indirect = indirectMigrationsOf(view, service).filter(
     (each) => !dependencies.some(({ service: name }) => name === each.service),
   )
   const gates = [...dependencies, ...indirect].map((dependency): StartGate => {

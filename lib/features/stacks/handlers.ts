@@ -127,8 +127,7 @@ export function releaseHandlers(
       return {
         number: target.number,
         isNewest: target === releases.at(-1),
-        isPartial:
-          !isWritten(target) && !isRestorable(target) && !target.services.some(({ specVersion }) => specVersion === unwritten),
+        isPartial: !isWritten(target) && !isRestorable(target) && !hasUnwritten(target),
         specs: specsOf(view(), target),
         reruns: specsOf(view(), target).flatMap((spec) => (runsAgain(view(), spec, context.namespace) ? spec.name : [])),
         scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
@@ -213,6 +212,8 @@ export function restorationOps(view: StoreView, namespace: string, id: string, s
   const target = releases.find(({ number }) => number === rollbackTo)
   const restored = stage === 'writing' && target ? specsOf(view, target).find(({ name }) => name === spec.name) : undefined
   if (restored === undefined || restored.task.image !== spec.task.image) return []
+  // Specs that were never written have never had their migrations, so they wait for them as in a deploy.
+  if (target && !isRestorable(target) && hasUnwritten(target)) return []
   const ops: Op[] = []
   if (spec.preDeploy !== undefined && target && isRestorable(target) && isDeepStrictEqual(restored.preDeploy, spec.preDeploy))
     ops.push({ op: 'release.restored', id })
@@ -230,6 +231,10 @@ function runsAgain(view: StoreView, spec: ServiceSpec, namespace: string): boole
     ? [service.spec, ...(service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion)?.source)]
     : []
   return runsOnce(spec) && !known.some((each) => isDeepStrictEqual(each?.task, spec.task))
+}
+
+function hasUnwritten({ services }: Release): boolean {
+  return services.some(({ specVersion }) => specVersion === unwritten)
 }
 
 function specsOf(view: StoreView, release: Release): readonly ServiceSpec[] {

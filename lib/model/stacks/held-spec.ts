@@ -37,7 +37,7 @@ export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: Se
   }
   const [own, base, other] = [withRoutesByKey(held), withRoutesByKey(before), withRoutesByKey(now)]
   const { routes: byKey, ...merged } = merge(own, base, other, []) as typeof own
-  const isAdded = (route: Route): boolean => !Object.hasOwn({ ...own.routes, ...base.routes }, routeKey(route))
+  const isAdded = (route: Route): boolean => !Object.hasOwn(own.routes, routeKey(route))
   const routes = Object.values(byKey).flatMap((route) =>
     isAdded(route)
       ? withNewGuards(route, before.routes, held.routes).filter((each, at) => at === 0 || !Object.hasOwn(byKey, routeKey(each)))

@@ -19,7 +19,6 @@ import {
 } from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
 import { formatClaim } from '../traffic/port.js'
-import { resolvePorts } from '../traffic/resolve-ports.js'
 import type { ReleasePlanner } from './release-planner.js'
 import type { FoundService, ServiceAction } from './release-run.js'
 
@@ -89,11 +88,9 @@ export function withoutWanted({ spec, ports }: Holder, wanted: ServiceClaims): S
   const retained = spec.routes?.filter((route) => !wanted.routes.includes(routeKey(route))) ?? []
   const next = withOnlyRoutes(spec, retained)
   const first = ports.find(({ protocol }) => protocol === 'tcp')
-  const isDeclared = resolvePorts({ ...resolveServiceSpec(spec).resolved, ports: [] }, spec.ports).ports?.some(
-    ({ protocol }) => protocol === 'tcp',
-  )
-  if (first === undefined || isDeclared || retained.length > 0) return next
-  // Only the routes implied the port that the probes use. A declared port with a target would be published.
+  const firstLeft = resolveServiceSpec(withoutProbes(next)).resolved.task.ports?.find(({ protocol }) => protocol === 'tcp')
+  if (first === undefined || (firstLeft !== undefined && firstLeft.target === first.target)) return next
+  // Only the routes that go implied the port that the probes use. A declared port with a target would be published.
   if (first.target === undefined) return { ...next, ports: [...(spec.ports ?? []), first] }
   const { health, ready } = spec.task
   const probes = {
@@ -106,4 +103,8 @@ export function withoutWanted({ spec, ports }: Holder, wanted: ServiceClaims): S
 function withProbePort<Check extends Pick<HealthCheck, 'http' | 'tcp'>>(check: Check, port: number): Check {
   const { http, tcp } = check
   return { ...check, ...(http && { http: { port, ...http } }), ...(tcp && { tcp: { port, ...tcp } }) }
+}
+
+function withoutProbes({ task: { health: _health, ready: _ready, ...task }, ...spec }: ServiceSpec): ServiceSpec {
+  return { ...spec, task }
 }

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../spec/service.js'
 import { type Route, RouteIndex, routeKey, shortRoute } from './http-route.js'
-import { isGuarded, isRestricted, type RouteOptions } from './route-options.js'
+import { hasLogin, isGuarded, isRestricted, type RouteOptions } from './route-options.js'
 
 type Guard = keyof RouteOptions
 
@@ -98,21 +98,31 @@ export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, so
 }
 
 /**
- * For a route that an operator added while a deploy, which had not seen it, was changing the routes from `was` to `now`. It must
- * not be a way around the guards that the deploy brings. Returns it with those of its own path, and then a route for each guarded
- * path below it. A path that stays open under some host name is no secret.
+ * For a route of an operator that a deploy lacks, which was changing the routes from `was` to `now` meanwhile. It must not be a way
+ * around the guards that the deploy brings, so in case of doubt it gets them. Returns it with those of its own path, and then a
+ * route for each guarded path below it.
  */
 export function withNewGuards(added: Route, was: readonly Route[] = [], now: readonly Route[] = []): readonly Route[] {
-  const [findBefore, own] = [routeFinder(was), added.path ?? '/']
-  const covers = (route: Route, path: string): boolean => routeFinder([{ path: route.path ?? '/' }])(path) !== undefined
-  const guardsAt = (path: string): Partial<Route> => {
-    const serving = now.flatMap(({ host = '' }) => routeFinder(now)(host + path) ?? [])
-    const [route] = serving.every(isRestricted) ? serving : []
-    const guards =
-      route && guardsOf(route).filter((guard) => !isDeepStrictEqual(route[guard], findBefore(routeKey(route))?.[guard]))
-    return Object.fromEntries(guards?.map((guard) => [guard, route?.[guard]]) ?? [])
+  const [findBefore, find, own] = [routeFinder(was), routeFinder(now), added.path ?? '/']
+  const newGuardsOf = (routes: readonly Route[]): Partial<Route> => {
+    const entries = routes.flatMap((route) =>
+      guardsOf(route).flatMap((guard) =>
+        isDeepStrictEqual(route[guard], findBefore(routeKey(route))?.[guard]) ? [] : [[guard, route[guard]]],
+      ),
+    )
+    // A password must not be sent in clear text.
+    const { tls } = (entries.length > 0 && routes.find((route) => hasLogin(route) && route.tls)) || {}
+    return { ...Object.fromEntries(entries), ...(tls && { tls }) }
   }
-  const below = [...new Set(now.flatMap(({ path = '/' }) => (path !== own && covers(added, path) ? path : [])))]
+  if (added.redirectTo !== undefined) return [added]
+  // With `stripPath`, the paths of two routes do not tell whether they lead to the same pages.
+  const ofStripped = newGuardsOf(now.filter(({ stripPath }) => stripPath || added.stripPath))
+  const guardsAt = (path: string): Partial<Route> => {
+    const onOwnHost = find((added.host ?? '') + path)
+    return { ...ofStripped, ...newGuardsOf(onOwnHost ? [onOwnHost] : now.flatMap(({ host = '' }) => find(host + path) ?? [])) }
+  }
+  const isBelow = (path: string): boolean => path !== own && !added.stripPath && routeFinder([{ path: own }])(path) !== undefined
+  const below = [...new Set(now.map(({ path = '/' }) => path).filter(isBelow))]
   return [
     { ...guardsAt(own), ...added },
     ...below.flatMap((path) => (isRestricted(guardsAt(path)) ? { ...narrowed(added, { path }), ...guardsAt(path) } : [])),

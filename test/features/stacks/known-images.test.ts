@@ -17,6 +17,10 @@ const images = [
   { service: 'pulled', pin: { image: `redis:7@${digest(1)}` } },
   { service: 'db', pin: { image: `postgres:16@${digest(3)}` } },
   { service: 'app', pin: built(4) },
+  {
+    service: 'promoted',
+    pin: { image: `mine@${digest(6)}`, localImage: { name: `mine@${digest(6)}`, ids: {}, stored: digest(6) } },
+  },
   { service: 'local', pin: { image: 'mine', localImage: { name: 'mine', ids: { h1: digest(5) } } } },
 ]
 

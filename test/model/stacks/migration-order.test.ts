@@ -123,9 +123,38 @@ t.test("an operator's routes are merged into a held spec without a way around it
     { ...site, ...office },
     { path: '/admin', ...office },
   ]
+  const stripped = { ...www, path: '/shop', stripPath: true }
+  const login = { basicAuth: { users: 'users' }, tls: 'auto' }
   // Columns: the deploy's routes, the operator's routes, and the expected merge. Both sides started from `[site]`.
   for (const [held, now, merged] of [
+    [
+      [{ ...site, ...login }],
+      [site, www],
+      [
+        { ...site, ...login },
+        { ...www, ...login },
+      ],
+    ],
     [[locked], [site, www], [locked, { ...www, ...office }]],
+    [
+      [locked, { host: 'b.test' }],
+      [site, www],
+      [locked, { host: 'b.test' }, { ...www, ...office }],
+    ],
+    [[locked], [site, { ...site, path: '/api' }], [locked, { ...site, path: '/api', ...office }]],
+    [
+      [{ ...www, ...office }],
+      [{ ...site, port: 81 }],
+      [
+        { ...www, ...office },
+        { ...locked, port: 81 },
+      ],
+    ],
+    [
+      [site, { ...site, ...admin }],
+      [site, stripped],
+      [site, { ...site, ...admin }, { ...stripped, ...office }],
+    ],
     [[locked], [www], [{ ...www, ...office }]],
     [[locked], [{ ...site, port: 81 }], [{ ...locked, port: 81 }]],
     [[locked], [{ ...site, allow: ['192.0.2.0/24'] }], [{ ...site, allow: ['192.0.2.0/24'] }]],

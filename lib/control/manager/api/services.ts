@@ -192,7 +192,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
 function migrationsBypassedBy(view: StoreView, was: ServiceRecord, spec: ServiceSpec): readonly string[] {
   const isBypassing =
     was.hasPassed && isDeepStrictEqual(was.spec.dependsOn, spec.dependsOn) && !isDeepStrictEqual(was.spec.task, spec.task)
-  return isBypassing ? pendingMigrationsOf(view, was).map(({ service }) => service) : []
+  return isBypassing ? pendingMigrationsOf(view, was).flatMap(({ service, isOwn }) => (isOwn ? service : [])) : []
 }
 
 /** The name, the id and the id's prefixes. */

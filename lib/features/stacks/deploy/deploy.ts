@@ -288,6 +288,7 @@ async function executeRelease(
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
   const { hasChanges } = diffOf(prepared)
+  if (!hasChanges && o.message !== undefined) flow.note('rollout', 'nothing has changed, so no release records the message')
   // A deploy without changes still overtakes earlier ones. A partial deploy must not, because they may be about to change other
   // services.
   if (!hasChanges && !prepared.isPartial) await release.succeedUnchanged()

@@ -25,7 +25,9 @@ export function withKnownImages(stack: Stack, { images }: StackMemory, { pull, b
     if (isPinned(task) || !(isBuilt ? build === 'missing' || (!build && pull === 'missing') : pull === 'missing'))
       return undefined
     // An image that was loaded into an engine or pushed to the cluster has no registry digest. Its tag is always resolved afresh.
-    const usable = images.filter(({ pin }) => standsFor(pin, task.image) && (isBuilt || pin.image.includes('@')))
+    // One that a file has named by its digest in the cluster says nothing about the tag.
+    const isOfTag = ({ image, localImage }: ImagePin): boolean => (image.includes('@') ? localImage === undefined : isBuilt)
+    const usable = images.filter(({ pin }) => standsFor(pin, task.image) && isOfTag(pin))
     // As on a single Docker host, a new service gets the image that other services use under the same tag.
     return (usable.find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]))?.pin
   }

@@ -210,7 +210,7 @@ function imageOf(view: StoreView, { service, specVersion, node = '' }: TaskRecor
   const { image, localImage } = view.spec(service, specVersion)?.task ?? {}
   if (image === undefined) return undefined
   const id = localImage?.stored ?? localImage?.ids[view.node(node)?.name ?? '']
-  return { image: typeof id === 'string' && id !== '' ? `${image}@${id}` : image }
+  return { image: typeof id === 'string' && id !== '' ? `${image.replace(/@.*/, '')}@${id}` : image }
 }
 
 /** True if the task should stop but its node is down, so its real state is unknown. */

@@ -23,6 +23,7 @@ interface UpFlags {
   readonly removeOrphans?: boolean
   readonly build?: boolean
   readonly pull?: 'always' | 'missing' | 'policy'
+  readonly message?: string
   readonly yes?: boolean
 }
 
@@ -36,6 +37,7 @@ export function addUpCommand(compose: Command, withSession: WithSession): void {
     .option('-V, --renew-anon-volumes', 'replace the tasks, and give them new anonymous volumes')
     .option('--remove-orphans', 'remove services that are no longer in the Compose files')
     .option('--build', 'build images even if they exist')
+    .option('--message <text>', 'record a note with the release, such as its commit')
     .option('--no-build', 'do not build missing images')
     .addOption(new Option('--pull <policy>', 'with always, look up each tag again').choices(['always', 'missing', 'policy']))
     .addOption(new Option('--quiet-pull').hideHelp())
@@ -68,6 +70,7 @@ async function deploy(session: CliSession, loaded: Stack, named: readonly string
         recreate: flags.forceRecreate,
         anonymousVolumes: flags.renewAnonVolumes ? 'renew' : 'keep',
         prune: flags.removeOrphans,
+        message: flags.message,
         build: flags.build ?? 'missing',
         pull: flags.pull === 'always' ? 'always' : 'missing',
       },

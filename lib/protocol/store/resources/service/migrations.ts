@@ -3,6 +3,7 @@
  * whose completion another service or a stack deploy (a release) waits for. Pure.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { awaitsCompletion } from '../../../../model/spec/migration.js'
 import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
@@ -54,19 +55,33 @@ export function dependentsOf(view: StoreView, service: Service): readonly Servic
   return [...view.servicesIn(namespaceOf(service))].filter(({ spec }) => awaitsCompletion(spec, service.spec.name))
 }
 
-/**
- * The release that has written the service's current version, or has retried it. Until that release succeeds, a later version
- * stands in for its own, because a restart or an update is the way to end a hung migration.
- */
+/** The last release that has written or retried the service. `isOwn` is false once an operator has changed its tasks. */
 export function releaseBehind(
   view: StoreView,
-  { id, spec: { name, labels }, namespace, specVersion }: Service,
-): Release | undefined {
-  const stack = labels?.[stackLabel]
-  const releases = stack === undefined ? [] : view.releasesOf({ stack, ...inNamespace(namespace) })
-  const writtenIn = ({ run }: Release) => run && writtenBy(run, 'write', 'retry').get(name)
-  const last = releases.findLast((each) => writtenIn(each)?.id === id)
-  return last && (writtenIn(last)?.specVersion === specVersion || last.outcome !== 'succeeded') ? last : undefined
+  service: Service,
+): { readonly release: Release; readonly isOwn: boolean } | undefined {
+  const writtenIn = ({ run }: Release) => run && writtenBy(run, 'write', 'retry').get(service.spec.name)
+  const release = releasesOfStack(view, service).findLast((each) => writtenIn(each)?.id === service.id)
+  if (release === undefined) return undefined
+  const [written, now] = [writtenIn(release) ?? service, service].map(
+    ({ specVersion }) => view.spec(service.id, specVersion)?.task,
+  )
+  return { release, isOwn: isDeepStrictEqual(written, now) }
+}
+
+/** The last release that has written the service, or that is about to record its write. */
+export function releaseWriting(view: StoreView, service: Service): Release | undefined {
+  const { name } = service.spec
+  return releasesOfStack(view, service).findLast(
+    ({ run }) =>
+      run?.intent.services.some((each) => each.name === name && each.action === 'write') &&
+      (run.failure === undefined || writtenBy(run, 'write').has(name)),
+  )
+}
+
+function releasesOfStack(view: StoreView, { spec, namespace }: Service): readonly Release[] {
+  const stack = spec.labels?.[stackLabel]
+  return stack === undefined ? [] : view.releasesOf({ stack, ...inNamespace(namespace) })
 }
 
 /**
