@@ -104,8 +104,10 @@ export function releaseHandlers(
     const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
     // `isSound` says whether a rollback may return to this partial release by default. That needs the unselected services to work
     // and to exist, because such a rollback would remove the missing ones.
-    const isSound = !lacksServices && haveSucceeded(view(), rest, nowMs)
-    const awaitsOthers = !isSound && !lacksServices && supports(view().cluster, 'submittedSpecs')
+    // A release that ended before its route had moved leaves that route in two specs, which no rollback could deploy.
+    const isWhole = !lacksServices && !rest.some(({ served }) => served?.waiting !== undefined)
+    const isSound = isWhole && haveSucceeded(view(), rest, nowMs)
+    const awaitsOthers = !isSound && isWhole && supports(view().cluster, 'submittedSpecs')
     await submit([{ ...op, replaced, partial: { selection, isSound, ...(awaitsOthers && { awaitsOthers }) } }], context)
   }
   return {
