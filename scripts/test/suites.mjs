@@ -88,6 +88,7 @@ const named = {
     'deploys/more-seeds',
     'features/stacks/compose/readings/generated',
     'virtual/readings-all',
+    'system/chores/',
     'system/compose-mode/',
     'system/dashboard-many-logs',
     'system/dashboard-queues',

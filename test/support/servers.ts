@@ -23,10 +23,13 @@ export interface Outcome {
   readonly stderr: string
 }
 
-/** Why the servers cannot boot here, or undefined. */
-export function serversBlocker(): string | undefined {
+/**
+ * Why the servers cannot boot here, or undefined.
+ * @param path Must exist on the servers. A system that an older script has built may lack it.
+ */
+export function serversBlocker(path = '/'): string | undefined {
   if (process.getuid?.() !== 0) return 'needs root'
-  if (!existsSync(join(system, 'root'))) return `needs the system that scripts/server-vm.sh builds, in SERVERS or ${system}`
+  if (!existsSync(join(system, 'root', path))) return `needs the system that scripts/server-vm.sh builds, in SERVERS or ${system}`
   return spawnSync('systemd-nspawn', ['--version']).error && 'needs systemd-nspawn'
 }
 

@@ -1,0 +1,4 @@
+import { testChores } from './judge.js'
+import { chores } from './table.js'
+
+testChores(chores.network)

@@ -1,0 +1,144 @@
+/**
+ * The routine chores of a Docker host. Besides those that have broken a server, they are what Debian's handbook, Ubuntu's server
+ * guide and Docker's manual tell an administrator to do. The chores of a group run in this order on one server.
+ */
+import { existsSync } from 'node:fs'
+import { enableFirewall, type ShopServer } from './shop.js'
+
+export interface Chore {
+  readonly name: string
+  /** A script for root, or what the administrator does. */
+  readonly does: string | ((server: ShopServer) => Promise<unknown>)
+  /** What a problem must say to count as naming the cause. Without it, the shop must recover by itself. */
+  readonly cause?: RegExp
+  /** Plain Compose would lose what the containers have outside named volumes. */
+  readonly removesContainers?: true
+  /** A script that runs after the verdict, so that the next chore finds an ordinary server. */
+  readonly undo?: string
+}
+
+/** A chore that cannot be performed here. */
+export interface Untested {
+  readonly name: string
+  readonly skip: string
+}
+
+const newestEngine = '/usr/local/lib/skein-test-engine/bin'
+
+/** The shops' containers. An administrator leaves skein's own helpers alone. */
+const all = "$(docker ps -q --filter 'name=^compose_' --filter 'name=^swarm_')"
+const one = (service: string) => `$(docker ps -q --filter 'name=^compose_${service}' --filter 'name=^swarm_${service}')`
+
+/** Installs or reinstalls packages that `scripts/server-vm.sh` has downloaded. */
+const install = (...names: string[]) =>
+  `apt-get install -y --reinstall --no-install-recommends $(ls /opt/packages/*.deb | grep -E '/(${names.join('|')})_')`
+const installTools = `[ -e /usr/sbin/nft ] || NEEDRESTART_SUSPEND=1 dpkg -i $(ls /opt/packages/*.deb | grep -vE '/(libc6|docker.io|containerd)_')`
+const liveRestore = (isOn: boolean) => `echo '{ "live-restore": ${isOn} }' >/etc/docker/daemon.json; systemctl reload docker`
+const lostRules = /rules|firewall/i
+const nativeRule = (rule: string) => ({
+  does: `${installTools}; nft add rule ip filter FORWARD iifname vpn0 ${rule}; docker kill ${one('pulled')}`,
+  undo: "nft delete rule ip filter FORWARD handle $(nft -a list chain ip filter FORWARD | awk '/vpn0/ { print $NF }')",
+})
+const managedLink = `[ -e /sys/class/net/lan0 ] || { ip link add lan0 type veth peer name lan1; ip link set lan1 up; }
+  printf '[Match]\\nName=lan0\\n' >/etc/systemd/network/lan.network; systemctl start systemd-networkd`
+
+export const chores = {
+  prunes: [
+    { name: 'docker container prune', does: 'docker container prune --force' },
+    { name: 'docker image prune', does: 'docker image prune --force' },
+    { name: 'docker volume prune', does: 'docker volume prune --force' },
+    { name: 'docker network prune', does: 'docker network prune --force' },
+    { name: 'docker system prune', does: 'docker system prune --force' },
+    { name: 'docker builder prune --all', does: 'docker builder prune --all --force' },
+    { name: 'docker image prune --all', does: 'docker image prune --all --force' },
+    { name: 'docker system prune --all --volumes', does: 'docker system prune --all --volumes --force' },
+    {
+      name: 'docker system prune --all, then docker rm',
+      does: `docker system prune --all --force; docker rm --force ${all}`,
+      cause: /removed/,
+      removesContainers: true,
+    },
+  ],
+  containers: [
+    { name: 'docker restart', does: `docker restart ${all}` },
+    { name: 'docker stop, then docker start', does: `ids=${all}; docker stop $ids; docker start $ids || true`, cause: /stopped/ },
+    { name: 'docker stop', does: `docker stop ${all}`, cause: /stopped/ },
+    { name: 'docker stop of one database', does: `docker stop ${one('loaded')}`, cause: /stopped/ },
+    { name: 'docker kill', does: `docker kill ${all}`, cause: /killed|137/ },
+    { name: 'docker rm --force', does: `docker rm --force ${all}`, cause: /removed|killed|137/, removesContainers: true },
+    { name: 'docker pause', does: `docker pause ${one('loaded')}`, cause: /paused/ },
+  ],
+  engine: [
+    { name: 'systemctl restart docker', does: 'systemctl restart docker' },
+    { name: 'systemctl restart containerd', does: 'systemctl restart containerd' },
+    {
+      name: 'systemctl restart docker, with live-restore',
+      does: `${liveRestore(true)}; until docker info | grep 'Live Restore Enabled: true'; do sleep .1; done; systemctl restart docker`,
+      undo: liveRestore(false),
+    },
+    { name: "an update of Docker's packages", does: `${install('docker.io', 'containerd')}; systemctl restart docker` },
+    { name: 'a reboot', does: ({ servers }) => servers.shutDown(1).then(() => servers.up(1)) },
+    existsSync(newestEngine)
+      ? { name: 'an upgrade to the newest engine', does: upgradeEngine }
+      : { name: 'an upgrade to the newest engine', skip: 'needs scripts/unpack-engine.sh' },
+  ],
+  network: [
+    { name: 'ufw reload', does: 'ufw reload', cause: lostRules },
+    { name: 'ufw reset', does: `ufw --force reset; ${enableFirewall}`, cause: lostRules },
+    { name: 'systemctl restart systemd-networkd', does: `${managedLink}; systemctl restart systemd-networkd` },
+    { name: 'networkctl reconfigure', does: `${managedLink}; networkctl reconfigure lan0` },
+    { name: 'a changed resolv.conf', does: 'echo nameserver 10.77.0.254 >/etc/resolv.new; mv /etc/resolv.new /etc/resolv.conf' },
+    { name: 'sysctl --system', does: 'sysctl --system || true' }, // a container may set only the network's keys
+    {
+      name: 'a native nftables rule with a mark, then a crash',
+      ...nativeRule('meta mark set meta mark and 0xff00ffff xor 0x40000'),
+    },
+    { name: 'a native nftables rule with a state, then a crash', ...nativeRule('ct state established accept') },
+    { name: 'systemctl restart nftables', does: `${installTools}; systemctl restart nftables`, cause: lostRules },
+    {
+      name: 'systemctl restart nftables, then ufw reload',
+      does: `${installTools}; systemctl restart nftables; ufw reload`,
+      cause: lostRules,
+    },
+  ],
+  host: [
+    { name: 'a logout', does: logOut },
+    { name: 'the cleaning of /tmp', does: 'systemd-tmpfiles --clean; find /tmp /var/tmp -mindepth 1 -delete' },
+    { name: 'the cleaning of /run', does: 'systemd-tmpfiles --remove --clean --create --prefix /run --prefix /dev/shm' },
+    {
+      name: 'the rotation of logs',
+      does: `${installTools}; logrotate --force /etc/logrotate.conf; journalctl --rotate --vacuum-time 1s; systemctl restart systemd-journald`,
+    },
+    { name: 'systemctl daemon-reexec', does: 'systemctl daemon-reload; systemctl daemon-reexec' },
+    { name: 'a changed time zone', does: 'ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime' },
+    { name: 'a changed host name', does: 'hostname shop', undo: 'hostname h1' },
+    {
+      name: 'an update of libc, then needrestart',
+      does: `${installTools}; NEEDRESTART_SUSPEND=1 ${install('libc6')}; needrestart -r a`,
+    },
+    { name: 'a kernel upgrade', skip: "the servers share this machine's kernel" },
+    { name: 'a step of the clock', skip: "the servers share this machine's clock" },
+    { name: 'a reload of AppArmor', skip: "the servers share this machine's kernel" },
+  ],
+} satisfies Record<string, readonly (Chore | Untested)[]>
+
+/** Replaces the programs as a package would. The engine keeps its image store. */
+async function upgradeEngine(server: ShopServer): Promise<void> {
+  const programs = ['dockerd', 'docker-proxy', 'containerd', 'containerd-shim-runc-v2']
+  for (const name of programs) await server.servers.copy(1, `${newestEngine}/${name}`, '/root/')
+  await server.run(`systemctl stop docker.socket docker containerd
+    for name in ${programs.join(' ')}; do mv $name "$(command -v $name)"; done; systemctl start containerd docker`)
+}
+
+/** When a user's last session ends, logind ends the user's processes, and deletes the user's shared memory. */
+async function logOut(server: ShopServer): Promise<void> {
+  await server.run(
+    `${installTools}; printf '[Login]\\nKillUserProcesses=yes\\n' >>/etc/systemd/logind.conf; systemctl restart systemd-logind`,
+  )
+  const { code, stderr } = await server.type(
+    `ssh -F ${server.servers.sshConfig} admin@h1 'loginctl show-user admin && sudo runuser -l skein -s /bin/true'`,
+    'swarm',
+  )
+  if (code !== 0) throw new Error(`the login has failed: ${stderr}`)
+  await server.run("while loginctl list-users | grep -qE 'admin|skein'; do sleep .5; done")
+}
