@@ -98,6 +98,19 @@ t.test('a wait still succeeds after a crash, and a healthy service gives no warn
   t.strictSame([warned, logged], [['task-start: crash.1 failed on a: exited with code 3'], []])
 })
 
+t.test('a start does not report a crash from before the stop', async (t) => {
+  const { peer, warned, onWarning, app } = await start(t)
+  await peer.services.create(specOf('crash'))
+  const observed = async () => (await peer.tasks.list({ service: 'crash' })).items.map(({ observed }) => observed)
+  await eventually('it crashes', async () => (await observed()).includes('failed'))
+  app.isBroken = false
+  await eventually('it runs', async () => (await observed()).includes('running'))
+  await pass(60_000)
+  await peer.services.stop('crash', { wait: true })
+  await peer.services.start('crash', { wait: true, onWarning })
+  t.strictSame(warned, [])
+})
+
 t.test('converge warns if it is only awaited, and takes the options of earlier releases', async (t) => {
   const { peer, logged } = await start(t)
   await peer.services.create(specOf('web'))

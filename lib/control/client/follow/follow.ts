@@ -337,7 +337,7 @@ class GoalTracker {
     const periodMs = ownMs ?? this.#fullMonitorMs ?? Math.min(policyMs ?? trialMs, trialMs)
     // Keep the rollout's reason if there is one.
     const reason = checked.progress.reason === undefined ? unobservedReason(checked, reports, periodMs) : undefined
-    const startFailure = startFailureOf(service, items, atMs)
+    const startFailure = startFailureOf(service, items, atMs, this.#clock.now() - this.#beganMs)
     // The error of a failed wait or rollout has these lines already.
     const keepsWaiting = startFailure !== undefined && failure === undefined && !isUnderWay(service.rollout)
     const crashOutput = keepsWaiting ? await this.#crashOutput(lastFailure(service, items)) : []

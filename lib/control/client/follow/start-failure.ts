@@ -9,8 +9,14 @@ import { failureText, lastFailure, trialMs } from './progress.js'
  * Returns undefined while the tasks are starting normally.
  * @param leaderMs The leader's wall clock. In a crash loop a replica may be running at every poll, so a recent failure counts
  * too.
+ * @param waitedMs How long the wait has lasted.
  */
-export function startFailureOf(service: Service, tasks: readonly Task[], leaderMs: number | undefined): string | undefined {
+export function startFailureOf(
+  service: Service,
+  tasks: readonly Task[],
+  leaderMs: number | undefined,
+  waitedMs = Number.POSITIVE_INFINITY,
+): string | undefined {
   const wanted = tasks.filter(({ specVersion, desired }) => specVersion === service.specVersion && desired !== 'remove')
   const started = new Set(
     wanted.filter(({ observed }) => observed === 'running' || observed === 'complete').map(({ slot }) => slot),
@@ -18,10 +24,14 @@ export function startFailureOf(service: Service, tasks: readonly Task[], leaderM
   // `trialMs` is how long a new task must run to count as started successfully, by default.
   const isRecent = ({ observed, updatedAt }: Task): boolean =>
     observed === 'failed' && leaderMs !== undefined && leaderMs - updatedAt.getTime() < trialMs
+  const attempts = new Map(wanted.flatMap(({ slot, desired, generation }) => (desired === 'running' ? [[slot, generation]] : [])))
+  // A failure from before the wait says nothing about an attempt that has begun since, as after a stop and a start.
+  const isHistory = ({ slot, generation, updatedAt }: Task): boolean =>
+    generation < (attempts.get(slot) ?? 0) && leaderMs !== undefined && leaderMs - updatedAt.getTime() > waitedMs
   // Failures in a slot (replica) that has since started are ignored, unless they are recent.
   const failed = lastFailure(
     service,
-    wanted.filter((task) => !started.has(task.slot) || isRecent(task)),
+    wanted.filter((task) => !isHistory(task) && (!started.has(task.slot) || isRecent(task))),
   )
   if (failed !== undefined) return failureText(failed)
   // A task that is stopping may free what its replacement needs.
