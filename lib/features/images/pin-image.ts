@@ -9,14 +9,21 @@ import { settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs, type NodeEngines } from '../../control/manager/engines/engines.js'
 import type { SpecWrite } from '../../control/manager/feature.js'
-import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, registryErrorMessage } from '../../model/data/image.js'
+import {
+  type Credentials,
+  dockerHub,
+  isLoopbackRegistry,
+  type LocalImage,
+  parseImage,
+  registryErrorMessage,
+} from '../../model/data/image.js'
 import { tagName } from '../../model/data/stored-image.js'
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import { declarationsIn } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
 import { ownImageViolation } from '../../model/spec/remote-needs.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
-import { defaultNamespace } from '../../model/tenants/namespace.js'
+import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { invalidSpecError } from '../../model/validate.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -84,7 +91,7 @@ export async function findImagePin(
   const owner = scopedIn(store.view(), namespace)
   const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
   const targets = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesQueriedMax)
-  const found = await engines.callAll(targets, 'findImage', { image, ...owner }, lookUpMs)
+  const found = await findOnNodes(deps, targets, image, spec.name, namespace)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A driver that runs tasks on a remote system may reach a registry that the leader cannot.
   const hasCopy = abilities.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
@@ -170,6 +177,37 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   // to `findImagePin`.
   const proof = needsProof ? await queryRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
   return needsProof && proof?.type !== 'found' ? spec : { ...spec, task: { ...spec.task, image: pinned } }
+}
+
+/**
+ * What each engine has under the tag. If an engine has lost the tag, the local image that was deployed under it counts, as long as
+ * the engine has that. `docker image prune --all` takes the tag of a running container's image, because skein has tagged it too.
+ */
+async function findOnNodes(
+  { engines, store }: ImageDeps,
+  nodes: readonly Node[],
+  image: string,
+  name: string,
+  namespace: string,
+) {
+  const owner = scopedIn(store.view(), namespace)
+  const found = await engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs)
+  const ids = found.some(({ response }) => response.id === undefined) ? recordedIds(store.view(), image, name, namespace) : {}
+  return await Promise.all(
+    found.map(async (tagged) => {
+      const id = tagged.response.id === undefined && Object.hasOwn(ids, tagged.node.name) && ids[tagged.node.name]
+      const [recorded] = id ? await engines.callAll([tagged.node], 'findImage', { image: id, ...owner }, lookUpMs) : []
+      return recorded ?? tagged
+    }),
+  )
+}
+
+/** By node name, the ids of the local image that the service has or last had under the tag. A new service takes another's. */
+function recordedIds(view: StoreView, image: string, name: string, namespace: string): LocalImage['ids'] {
+  const removed = [...view.retainedServices()].flatMap((each) => (namespaceOf(each) === namespace && each.removed) || [])
+  const specs = [...Array.from(view.servicesIn(namespace), ({ spec }) => spec), ...removed]
+  const users = specs.filter(({ task: { localImage } }) => localImage?.name === image && localImage.stored === undefined)
+  return (users.find((spec) => spec.name === name) ?? users[0])?.task.localImage?.ids ?? {}
 }
 
 /**
