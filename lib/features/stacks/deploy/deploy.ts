@@ -26,6 +26,7 @@ import { skippedRunText } from '../../../model/tasks/short-runs.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
+import { warnOfRebuiltImages } from '../images/moved-tags.js'
 import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
@@ -123,6 +124,7 @@ export async function deployLoaded(
   let prepared = built === inputStack ? first : await prepareAgain()
   rejectChangedStack(prepared, ifVersion)
   if (prepared !== first) await warnOfInterruptions(flow, prepared)
+  if (prepared !== first) await warnOfRebuiltImages(flow, first.stack, prepared.services)
   const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((planned) => planned.id === id))
   if (isConfirmed && prunesMore) rejectChangedStack(prepared, versionOf(first))
   flow.throwIfOver()

@@ -1,12 +1,13 @@
 /**
- * Warns when an image tag now points to a different image than the one that ran: on a deploy, for services that have data, and on
- * the removal of a stack in Compose mode.
+ * Warns when an image tag now points to a different image than the one that ran: on a deploy or after its builds, for services
+ * that have data, and on the removal of a stack in Compose mode.
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { imageText } from '../../../model/stacks/retained-service.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
@@ -38,6 +39,22 @@ export async function movedTagWarnings(
     remarks.push({ type: 'warning', about: 'image', text, details: [`until now it ran ${was}`] })
   }
   return remarks
+}
+
+/**
+ * Only the engine's build cache keeps an unchanged build's image the same, so a prune is enough to restart a database.
+ * @param planned The stack before its builds, in which services still have the images that they run.
+ */
+export async function warnOfRebuiltImages(flow: Workflow, planned: Stack, { update }: DeployPlan<Service>): Promise<void> {
+  for (const { current, spec } of update) {
+    const [was, before] = [imageText(current.spec.task), planned.services.find(({ name }) => name === spec.name)]
+    const isRebuilt = before !== undefined && imageText(before.task) === was && imageText(spec.task) !== was
+    if (!isRebuilt || current.running === 0 || current.job !== undefined || !(await hasData(flow, current))) continue
+    flow.warn(
+      'image',
+      `${spec.name} has data, and restarts because its build gave a new image; unchanged files do that too once Docker's build cache is pruned, so deploy with --no-build to keep running images`,
+    )
+  }
 }
 
 /** skein pulls by digest, so an engine's tag stays where Docker Compose has left it. A switch back would then be a downgrade. */
