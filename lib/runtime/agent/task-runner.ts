@@ -368,7 +368,7 @@ export class TaskRunner {
       const end = await lifecycle.ended(health.end)
       return (await this.#endsWithPeer(end))
         ? undefined
-        : { type: 'ended', code: end.code, reason: earlyExitReason(end, awaitsReady ? 'ready' : 'healthy') }
+        : { type: 'ended', ...end, reason: earlyExitReason(end, awaitsReady ? 'ready' : 'healthy') }
     } catch (error) {
       return await this.#lostTrack(error)
     }
@@ -418,8 +418,14 @@ export class TaskRunner {
     try {
       if (this.#lifecycle === undefined) return refused('its unit was lost')
       const { unit } = this.#lifecycle
-      if (this.#drained === undefined) this.#options.traffic?.open(this.task, unit)
-      if (this.#checks.isUnready) this.#options.traffic?.setHealth(this.#report.id, 'unready')
+      this.#openTraffic(unit)
+      // Without probes, nothing else would clear a fault that an earlier agent has reported.
+      if (this.#options.unit !== undefined && this.#checks.health === undefined) this.#checks.recordProbe(undefined)
+      unit.watchOutsideChanges?.((detail) => {
+        if (over.signal.aborted) return
+        if (detail === undefined) this.#openTraffic(unit)
+        this.#checks.recordProbe(detail === undefined ? undefined : { code: 'health-check-failing', detail })
+      })
       if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, anySignal([signal, over.signal]))
       this.#failAfterExit(unit, over).catch(() => {}) // `wait` still reports the end
       if ((await this.#checks.watchHealth(unit, 'healthy', signal))?.state === 'unhealthy') return undefined
@@ -431,6 +437,11 @@ export class TaskRunner {
     } finally {
       over.abort()
     }
+  }
+
+  #openTraffic(unit: Unit): void {
+    if (this.#drained === undefined) this.#options.traffic?.open(this.task, unit)
+    if (this.#checks.isUnready) this.#options.traffic?.setHealth(this.#report.id, 'unready')
   }
 
   /** The cleanup after an exit can take seconds on a busy host. A rollout must not count that time as running healthy. */

@@ -58,6 +58,7 @@ export interface HaltReason {
 export interface TaskEnd {
   readonly code: number
   readonly reason?: TaskReason
+  readonly isInterrupted?: true
 }
 
 /** The result of an action. */
@@ -66,7 +67,7 @@ export type TaskStepResult =
   | { readonly type: 'started' }
   /** The unit was stopped because it failed its health check. */
   | { readonly type: 'unhealthy'; readonly reason: TaskReason }
-  | { readonly type: 'ended'; readonly code: number; readonly reason?: TaskReason }
+  | ({ readonly type: 'ended' } & TaskEnd)
   | { readonly type: 'stopped'; readonly code?: number; readonly reason?: TaskReason }
   | { readonly type: 'refused'; readonly reason: TaskReason }
 
@@ -118,8 +119,8 @@ function observation(observed: TaskState, outcome: TaskStepResult): ObservedTask
       return { state: 'failed', reason: outcome.reason }
     case 'ended':
       return {
-        // A program may exit with 0 on the signal of an engine that shuts down. Its work is not done.
-        state: outcome.code === 0 && outcome.reason?.code !== 'engine-lost' ? 'complete' : 'failed',
+        // A program may exit with 0 on the signal of an engine that shuts down, or of `docker stop`. Its work is not done.
+        state: outcome.code === 0 && outcome.reason?.code !== 'engine-lost' && !outcome.isInterrupted ? 'complete' : 'failed',
         reason: outcome.reason ?? (outcome.code === 0 ? { code: 'finished' } : { code: 'exited', exitCode: outcome.code }),
         exitCode: outcome.code,
       }

@@ -180,7 +180,11 @@ function endOf(end: UnitEnd): TaskEnd {
   const code = exitCodeOf(end)
   const reason =
     end?.why ?? (code === undefined ? `unit.wait gave no exit code: expected { code }, got ${kindOf(end)}` : undefined)
-  return { code: code ?? 1, ...(reason !== undefined && { reason: driverReason(reason) }) }
+  return {
+    code: code ?? 1,
+    ...(reason !== undefined && { reason: driverReason(reason) }),
+    ...(end?.isInterrupted && { isInterrupted: true }),
+  }
 }
 
 function exitCodeOf(end: UnitEnd | number | undefined): number | undefined {

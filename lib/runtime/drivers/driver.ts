@@ -147,6 +147,12 @@ export interface Unit {
   wait(): Promise<UnitEnd>
   /** Resolves when the task's program has exited, for a driver that cleans up before `wait` resolves. Never rejects. */
   readonly programExited?: Promise<void>
+  /**
+   * Reports what others do to the running task, as with `docker pause` or `docker restart`. The listener gets the reason why the
+   * task cannot serve, and undefined once it runs again. `host`, `forwardedPorts` and `pid` may have changed by then.
+   * @internal
+   */
+  watchOutsideChanges?(listener: (fault: string | undefined) => void): void
   /** Asks the task to stop, and forces it after `graceMs`. Resolves when the task and everything it started have ended. */
   stop(graceMs: number): Promise<void>
   /** The IP address at which the peer reaches the task's ports. Read after `start` and `recover`. Default 127.0.0.1. */
@@ -228,4 +234,6 @@ export interface UnitEnd {
   readonly code: number
   /** The cause of the end, for a person to read, in any words. A unit that `stop` had to force must give one. */
   readonly why?: string
+  /** Somebody else has stopped the task. It has then failed, even with the code 0. @internal */
+  readonly isInterrupted?: true
 }

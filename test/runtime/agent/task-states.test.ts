@@ -69,6 +69,7 @@ t.test('an error before the start rejects the task, and a later error fails it',
 })
 
 t.test('an exit code of 0 completes, every other one fails, both with a reason', async (t) => {
+  t.equal(stateAfterStep('running', { type: 'ended', code: 0, isInterrupted: true })?.state, 'failed')
   t.same(stateAfterStep('running', { type: 'ended', code: 0 }), { state: 'complete', reason: { code: 'finished' }, exitCode: 0 })
   t.same(stateAfterStep('running', { type: 'ended', code: 3 }), {
     state: 'failed',

@@ -1,7 +1,7 @@
 /**
- * The Docker driver's handle ("unit") for one task: it starts the container, waits for its exit across engine outages, and stops
- * it. Afterwards the container's log is copied, and the container is removed unless it is retained for the same replica's next
- * task.
+ * The Docker driver's handle ("unit") for one task: it starts the container, waits for its exit across engine outages and
+ * `docker restart`, and stops it. Afterwards the container's log is copied, and the container is removed unless it is retained for
+ * the same replica's next task.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,6 +26,7 @@ import { containerUsage } from './container-usage.js'
 import { type Engine, ignoreStatuses } from './engine.js'
 import { execIn } from './exec.js'
 import { endedWithHost } from './network/host-end.js'
+import { awaitOutsideStart } from './outside-stop.js'
 import { retryIfPruned } from './prunes.js'
 import type { ContainerEndReason, ContainerRun } from './reuse/rules.js'
 import { runOf } from './reuse/stopped-container.js'
@@ -72,6 +73,7 @@ const killedCode = 137
 const reconnectMs = 250
 /** How long a container may run without its engine under `live-restore`. It covers a package upgrade. */
 const liveRestoreWaitMs = 120_000
+const stoppedOutside = 'was stopped outside skein, for example by docker stop'
 const engineLost = legacyTaskText({ code: 'engine-lost', detail: '' })
 
 export class ContainerUnit implements Unit {
@@ -96,6 +98,8 @@ export class ContainerUnit implements Unit {
   #evictionReason: string | undefined
   #usage: Unit['usage']
   #streams: UnitStreams | undefined
+  #onOutsideChange: ((fault: string | undefined) => void) | undefined
+  #isPaused = false
   readonly #attached = deferred<AttachedStreams | undefined>()
 
   constructor(parts: ContainerParts) {
@@ -148,6 +152,19 @@ export class ContainerUnit implements Unit {
 
   setDiskStalled(isStalled: boolean): void {
     this.#disk.setStalled(isStalled)
+  }
+
+  watchOutsideChanges(listener: (fault: string | undefined) => void): void {
+    this.#onOutsideChange = listener
+  }
+
+  /** Takes the latest finding on whether somebody else has paused the container. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused || this.#onOutsideChange === undefined) return
+    this.#isPaused = isPaused
+    this.#onOutsideChange(
+      isPaused ? `its container is paused; run docker unpause ${this.#parts.id.slice(0, 12)} there` : undefined,
+    )
   }
 
   wait(): Promise<UnitEnd> {
@@ -303,14 +320,11 @@ export class ContainerUnit implements Unit {
         // A prune may remove the container of a job right after its success.
         if (found === undefined && exit?.StatusCode === 0) return { code: 0 }
         if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
-        if (!found.State.Running) {
-          const isLost =
-            lostAtMs !== undefined ||
-            (!this.#isSignalled && !this.#evictionReason && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
-          if (!isLost && !this.#stopping.signal.aborted) this.#ending = 'exited'
-          return isLost ? { code: found.State.ExitCode, why: engineLost } : this.#endOf(found)
-        }
+        if (!found.State.Running && lostAtMs !== undefined) return { code: found.State.ExitCode, why: engineLost }
+        const outcome = found.State.Running ? found : await this.#afterExit(found)
+        if ('code' in outcome) return outcome
         lostAtMs = undefined
+        if (this.#follow(outcome)) continue
       } catch {
         if (engine.isClosed) break
         if (lostAtMs === undefined) lost()
@@ -324,6 +338,33 @@ export class ContainerUnit implements Unit {
       await sleep(reconnectMs)
     }
     return undefined
+  }
+
+  /** Resolves with the task's end, or with the container if `docker restart` has started it again. */
+  async #afterExit(found: Inspected): Promise<UnitEnd | Inspected> {
+    const [{ engine, entered }, { signal }, { ExitCode: code, StartedAt }] = [this.#parts, this.#stopping, found.State]
+    const isOurs = this.#isSignalled || this.#evictionReason !== undefined
+    if (!isOurs && (await this.#disk.unlessStalled(endedWithHost(engine, found.State)))) return { code, why: engineLost }
+    const onWait = (): void => {
+      entered('starting') // another container may get its address meanwhile
+      this.#onOutsideChange?.('its program has exited')
+    }
+    const action = isOurs || signal.aborted ? undefined : await awaitOutsideStart(engine, found, signal, onWait)
+    const now = action && (await engine.read<Inspected>(`${this.#path}/json`).catch(ignoreStatuses(404)))
+    if (now !== undefined && now.State.StartedAt !== StartedAt) return now
+    if (action === 'stopped' && !signal.aborted) return { code, why: stoppedOutside, isInterrupted: true }
+    if (!signal.aborted) this.#ending = 'exited'
+    return this.#endOf(found)
+  }
+
+  /** A restarted container has a new process, and often new addresses. Returns false if it has not been restarted. */
+  #follow(found: Inspected): boolean {
+    if (found.State.StartedAt === this.#inspected?.State.StartedAt) return false
+    this.#inspected = found
+    this.#usage = undefined
+    this.#parts.entered(found)
+    this.#onOutsideChange?.(undefined)
+    return true
   }
 
   /** True if the container's process is visibly alive, and the returning engine will keep it. */
@@ -356,6 +397,7 @@ export class ContainerUnit implements Unit {
   async #finish(end: UnitEnd): Promise<void> {
     if (this.#hasExited) return
     this.#hasExited = true
+    this.#onOutsideChange = undefined
     this.#attached.resolve(undefined)
     this.#parts.entered('ended')
     // A lost engine may take minutes to respond, and the replacement must not wait for that.

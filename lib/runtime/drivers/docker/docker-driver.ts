@@ -112,6 +112,8 @@ export class DockerDriver {
   /** A container has lost its connection to the engine since the last ping. */
   #wasLost = false
   readonly #pauses: PausedContainers
+  /** The units whose containers run, by container id. */
+  readonly #running = new Map<string, ContainerUnit>()
   #transfers: Promise<DockerData> | undefined
 
   constructor(settings: DockerSettings, store: DockerStore, host: DriverHost) {
@@ -469,7 +471,11 @@ export class DockerDriver {
         this.#wasLost = true
         this.#failed()
       },
-      entered: (phase) => this.#networks.dns.entered(task.id, phase),
+      entered: (phase) => {
+        if (typeof phase === 'string') this.#running.delete(id())
+        else this.#running.set(id(), unit)
+        this.#networks.dns.entered(task.id, phase)
+      },
       adviceOn: (run) => this.retained.adviceOn(task.id, run),
       beforeStart: async (signal) => {
         await this.disk.awaitFreeSpace(task, signal)
@@ -551,8 +557,14 @@ export class DockerDriver {
     // The operator may have removed a container that was set aside.
     this.#hasLeftovers ||= this.retained.ledger.setAside().length > 0
     if (this.#isRecovering || this.#watch.info === undefined) return
+    if (this.#running.size > 0) this.#findPaused().catch(() => {}) // the next check tries again
     if (this.#hasLeftovers) void this.#tracked(this.#sweep())
     else void this.#tracked(this.retained.stopUnclaimed().catch((error: unknown) => this.#sweepLater(error)))
+  }
+
+  async #findPaused(): Promise<void> {
+    const paused = await this.#pauses.byOthers(this.#engine, this.#host.node)
+    for (const [id, unit] of this.#running) unit.setPaused(paused.includes(id))
   }
 
   /** Removes this node's containers, files and networks that no task needs. Never rejects. */

@@ -1,9 +1,11 @@
 /**
  * Pauses containers for the final pass of copying their volumes, and remembers when each was paused. A health check that
- * overlapped a pause is no evidence about the container's health.
+ * overlapped a pause is no evidence about the container's health. Also finds the containers that somebody else has paused.
  */
+import type Dockerode from 'dockerode'
 import type { ContainerGuard } from './container-guard.js'
 import type { Engine } from './engine.js'
+import { dockerLabels } from './labels.js'
 
 /** How long a pause is remembered. No health check takes longer. */
 const rememberedMs = 3_600_000
@@ -40,6 +42,14 @@ export class PausedContainers {
         this.#guard.forget(`pause ${container}`)
       }
     }
+  }
+
+  /** The ids of the node's containers that are paused, but not by this peer. */
+  async byOthers(engine: Engine, node: string): Promise<readonly string[]> {
+    const askedAtMs = performance.now()
+    const filters = JSON.stringify({ label: [`${dockerLabels.node}=${node}`], status: ['paused'] })
+    const paused = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query: { filters } })
+    return paused.map(({ Id }) => Id).filter((id) => !this.wasWithin(id, performance.now() - askedAtMs))
   }
 
   /** Whether the container was paused at any time in the last `ms`. */

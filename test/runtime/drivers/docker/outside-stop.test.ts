@@ -1,0 +1,83 @@
+/**
+ * Tests what becomes of a task whose container is signalled from outside. The engine is a mock that forces the worst order: the
+ * unit's inspect finds the container stopped, and a restart starts it only once the unit waits for that.
+ */
+import { PassThrough } from 'node:stream'
+import t from 'tap'
+import { deferred } from '../../../../lib/base/async/deferred.js'
+import { type ContainerParts, ContainerUnit } from '../../../../lib/runtime/drivers/docker/container-unit.js'
+
+const runOf = (run: number, Running: boolean) => ({
+  Id: 'abc',
+  State: {
+    Running,
+    Pid: Running ? run : 0,
+    ExitCode: 0,
+    StartedAt: `2026-01-0${run}T00:00:00Z`,
+    FinishedAt: '2026-02-01T00:00:00Z',
+  },
+  HostConfig: { NetworkMode: 'net' },
+  NetworkSettings: { Networks: { net: { IPAddress: `10.0.0.${run}` } } },
+})
+
+/** A unit whose container has just exited with 0. `history` has the engine's events, such as `kill 15` with its signal. */
+function exitedAfter(history: readonly string[]) {
+  const events = new PassThrough()
+  const emit = (event: string): void => {
+    const [Action, signal] = event.split(' ')
+    events.write(`${JSON.stringify({ Action, Actor: { Attributes: { signal } } })}\n`)
+  }
+  for (const event of ['start', ...history]) emit(event)
+  const container = { now: runOf(1, false), released: [] as string[] }
+  const engine = {
+    socket: '/absent',
+    call: () => (container.now.State.Running ? new Promise(() => {}) : Promise.resolve({ StatusCode: 0 })),
+    read: async (path: string) => (path === '/containers/abc/json' ? container.now : undefined),
+    stream: async (_method: string, path: string) => (path === '/events' ? events : Promise.reject(new Error('it has no log'))),
+  }
+  const parts = {
+    id: 'abc',
+    engine,
+    task: { spec: { limit: {} } },
+    logger: { warn() {} },
+    entered() {},
+    release: async (ending: string) => void container.released.push(ending),
+  }
+  const unit = new ContainerUnit(parts as unknown as ContainerParts).adopt(runOf(1, true) as never)
+  return { unit, container, events, emit }
+}
+
+t.test('a task follows its container, although it has seen it stopped during docker restart', async (t) => {
+  const { unit, container, emit } = exitedAfter(['kill 15', 'die', 'stop'])
+  const followed = deferred<string>()
+  unit.watchOutsideChanges((fault) => {
+    if (fault === undefined) return followed.resolve('followed')
+    container.now = runOf(2, true)
+    emit('start')
+  })
+  t.equal(await Promise.race([followed.promise, unit.wait()]), 'followed')
+  t.strictSame([unit.host, unit.pid, container.released], ['10.0.0.2', 2, []])
+})
+
+t.test('docker stop interrupts a task, even if its program exits with 0', async (t) => {
+  const { unit, container, events } = exitedAfter(['kill 15', 'die', 'stop'])
+  events.end()
+  t.match(await unit.wait(), { code: 0, why: /stopped outside skein/, isInterrupted: true })
+  t.strictSame(container.released, ['stopped'], 'that is no failed run of the container')
+})
+
+t.test('a program that exits some time after a signal to reload has finished', async (t) => {
+  const { unit, events } = exitedAfter(['kill 1', 'die'])
+  events.end()
+  t.strictSame(await unit.wait(), { code: 0 })
+})
+
+for (const [name, history] of [
+  ['an exit', ['die']],
+  ['docker kill', ['kill 9', 'die']],
+] as const)
+  t.test(`no restart is awaited after ${name}`, async (t) => {
+    const { unit } = exitedAfter(history)
+    unit.watchOutsideChanges(() => t.fail('it waits'))
+    t.strictSame(await unit.wait(), { code: 0 })
+  })
