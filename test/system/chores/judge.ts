@@ -58,7 +58,7 @@ async function judge(t: Test, server: ShopServer, chore: Chore, row: string): Pr
     const restarted = before.flatMap((run) => (after.includes(run) ? [] : (run.split(' ')[0] as string)))
     const warnings = output.split('\n').filter((line) => /warning.*restart/i.test(line))
     const unannounced = restarted.filter((service) => !warnings.some((line) => line.includes(service)))
-    const what = restarted.length === 0 ? 'nothing' : `${restarted.join(' and ')} with a warning`
+    const what = restarted.length === 0 ? 'nothing' : `only with a warning (${restarted.join(', ')})`
     t.same({ code, unannounced }, { code: 0, unannounced: [] }, `${mode}: a deploy succeeds, and restarts ${what}`, {
       story: output,
     })
@@ -92,7 +92,7 @@ async function recover(server: ShopServer, { cause }: Chore) {
     if (upSinceMs !== undefined || performance.now() > untilMs) return { down, remedies, problems }
     problems = await server.problems()
     for (const { title, detail, remedy } of problems) {
-      const commands = cause?.test(`${title} ${detail}`) ? commandsIn(remedy) : []
+      const commands = cause?.test(`${title} ${detail}`) ? commandsIn(`${detail} ${remedy}`) : []
       for (const command of commands.filter((each) => !remedies.includes(each))) {
         remedies.push(command)
         const mode: Mode = title.includes('compose_') ? 'compose' : 'swarm'
@@ -105,7 +105,8 @@ async function recover(server: ShopServer, { cause }: Chore) {
 
 /** The commands that change something. Advice to read a log is no remedy. */
 function commandsIn(remedy: string): readonly string[] {
-  const command = /skein service (?:restart|start) \S*\w|docker (?:unpause|start) \S*\w|systemctl restart \S*\w/g
+  const command =
+    /skein compose start|skein service (?:restart|start) \S*\w|docker (?:unpause|start) \S*\w|systemctl restart \S*\w/g
   return remedy.match(command) ?? []
 }
 
