@@ -16,6 +16,12 @@ import { serversBlocker } from '../../support/servers.js'
 import { type Mode, modes, ShopServer } from './shop.js'
 import type { Chore, Untested } from './table.js'
 
+interface Remedy {
+  readonly command: string
+  /** Undefined if the problem is the server's. */
+  readonly shop: Mode | undefined
+}
+
 const promisedMs = 60_000
 /** skein looks at the engine and the firewall every 5 s, so a shop that serves for less time may still be broken by its reaction. */
 const steadyMs = 6_000
@@ -46,8 +52,9 @@ async function judge(t: Test, server: ShopServer, chore: Chore, row: string): Pr
   await (typeof chore.does === 'string' ? server.run(chore.does) : chore.does(server))
 
   const { down, remedies, problems } = await recover(server, chore)
-  const how = remedies.length === 0 ? 'by itself' : `after ${remedies.join('; ')}`
   for (const [at, mode] of modes.entries()) {
+    const own = remedies.flatMap(({ command, shop = mode }) => (shop === mode ? command : []))
+    const how = own.length === 0 ? 'by itself' : `after ${own.join('; ')}`
     const story = problems.map(({ title, detail, remedy }) => `${title}: ${detail} → ${remedy}`).join('\n')
     if (!t.notOk(down.includes(mode), `${mode}: the shop serves again ${how}`, { story, replay: replayOf(chore) })) continue
 
@@ -81,7 +88,7 @@ async function judge(t: Test, server: ShopServer, chore: Chore, row: string): Pr
 
 /** Watches the shops, and carries out each remedy that the status gives for the chore's cause. A remedy gets another minute. */
 async function recover(server: ShopServer, { cause }: Chore) {
-  const remedies: string[] = []
+  const remedies: Remedy[] = []
   let problems: readonly Problem[] = []
   let untilMs = performance.now() + promisedMs
   for (let upSinceMs: number | undefined; ; await sleep(1_000)) {
@@ -93,10 +100,12 @@ async function recover(server: ShopServer, { cause }: Chore) {
     problems = await server.problems()
     for (const { title, detail, remedy } of problems) {
       const commands = cause?.test(`${title} ${detail}`) ? commandsIn(`${detail} ${remedy}`) : []
-      for (const command of commands.filter((each) => !remedies.includes(each))) {
-        remedies.push(command)
-        const mode: Mode = title.includes('compose_') ? 'compose' : 'swarm'
-        await (command.startsWith('skein') ? server.type(command, mode) : server.run(command).catch(() => {})) // the shop shows the result
+      const shop = modes.find((mode) => title.includes(`${mode}_`))
+      for (const command of commands) {
+        if (remedies.some((done) => done.command === command && done.shop === shop)) continue
+        remedies.push({ command, shop })
+        // The next visit shows whether the command has worked.
+        await (command.startsWith('skein') ? server.type(command, shop ?? 'swarm') : server.run(command).catch(() => {}))
         untilMs = performance.now() + promisedMs
       }
     }

@@ -31,16 +31,17 @@ const scripts = {
 
 const dockerfile = (name: string) => `FROM scratch\nCOPY busybox /\nCOPY cgi-bin /www/cgi-bin\nLABEL name=${name}\n`
 
-/** Only some services have `restart`, as in most people's files. Each image is different, so that none protects another. */
+/** Only some services have `restart` or a health check, as in most people's files. No image is shared, so none protects another. */
 function stackFile(mode: Mode): string {
   const command = ['/busybox', 'sh', '-c', 'trap "exit 0" TERM; /busybox httpd -f -h /www & wait']
   const common = { command, deploy: { update_config: { monitor: '1s' } } }
+  const healthcheck = { test: ['CMD', '/busybox', 'true'], interval: '3s' }
   const database = (name: string) => ({ ...common, volumes: [`${name}:/named`], secrets: ['password'] })
   return JSON.stringify({
     name: mode,
     services: {
       web: { ...common, image: `${registry}/${mode}-web:1`, ports: [`${ports[mode]}:80`] },
-      pulled: { ...database('pulled'), image: `${registry}/${mode}-pulled:1`, restart: 'always' },
+      pulled: { ...database('pulled'), image: `${registry}/${mode}-pulled:1`, restart: 'always', healthcheck },
       built: { ...database('built'), build: './built', restart: 'unless-stopped' },
       loaded: { ...database('loaded'), image: `${mode}-loaded:1` },
     },

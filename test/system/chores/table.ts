@@ -58,6 +58,12 @@ export const chores = {
       cause: /removed/,
       removesContainers: true,
     },
+    {
+      name: 'docker stop, then docker system prune',
+      does: `docker stop ${all}; docker system prune --force`,
+      cause: /stopped|removed/,
+      removesContainers: true,
+    },
   ],
   containers: [
     { name: 'docker restart', does: `docker restart ${all}` },
