@@ -55,7 +55,7 @@ export const chores = {
     {
       name: 'docker system prune --all, then docker rm',
       does: `docker system prune --all --force; docker rm --force ${all}`,
-      cause: /removed/,
+      cause: /removed|docker rm/,
       removesContainers: true,
     },
     {
@@ -70,8 +70,8 @@ export const chores = {
     { name: 'docker stop, then docker start', does: `ids=${all}; docker stop $ids; docker start $ids || true`, cause: /stopped/ },
     { name: 'docker stop', does: `docker stop ${all}`, cause: /stopped/ },
     { name: 'docker stop of one database', does: `docker stop ${one('loaded')}`, cause: /stopped/ },
-    { name: 'docker kill', does: `docker kill ${all}`, cause: /killed|137/ },
-    { name: 'docker rm --force', does: `docker rm --force ${all}`, cause: /removed|killed|137/, removesContainers: true },
+    { name: 'docker kill', does: `docker kill ${all}`, cause: /killed/ },
+    { name: 'docker rm --force', does: `docker rm --force ${all}`, cause: /removed|docker rm/, removesContainers: true },
     { name: 'docker pause', does: `docker pause ${one('loaded')}`, cause: /paused/ },
   ],
   engine: [

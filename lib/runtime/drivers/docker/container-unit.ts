@@ -74,6 +74,7 @@ const reconnectMs = 250
 /** How long a container may run without its engine under `live-restore`. It covers a package upgrade. */
 const liveRestoreWaitMs = 120_000
 const stoppedOutside = 'was stopped outside skein, for example by docker stop'
+const killedOutside = 'it was killed through Docker, for example by docker kill or docker rm --force'
 const engineLost = legacyTaskText({ code: 'engine-lost', detail: '' })
 
 export class ContainerUnit implements Unit {
@@ -354,6 +355,7 @@ export class ContainerUnit implements Unit {
     if (now !== undefined && now.State.StartedAt !== StartedAt) return now
     if (action === 'stopped' && !signal.aborted) return { code, why: stoppedOutside, isInterrupted: true }
     if (!signal.aborted) this.#ending = 'exited'
+    if (action === 'killed') return { code, why: `${legacyTaskText({ code: 'exited', exitCode: code })}; ${killedOutside}` }
     return this.#endOf(found)
   }
 

@@ -8,7 +8,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import type { Engine } from './engine.js'
 
 /** `signalled`: the container has had a signal from outside, and may have exited for another reason, as after `kill -s HUP`. */
-export type OutsideAction = 'signalled' | 'stopped'
+export type OutsideAction = 'signalled' | 'stopped' | 'killed'
 
 interface ContainerEvent {
   readonly Action?: string
@@ -22,8 +22,8 @@ interface ContainerEvent {
 const restartWithinMs = 3_000
 
 /**
- * Resolves at once with undefined if the container has exited by itself or by SIGKILL. Otherwise it gives a restart time to start
- * the container again, so inspect that afterwards. Never rejects.
+ * Resolves at once if the container was killed, and with undefined if it has exited by itself. Otherwise it gives a restart time
+ * to start the container again, so inspect that afterwards. Never rejects.
  * @param onWait Called when that wait begins.
  */
 export async function awaitOutsideStart(
@@ -41,10 +41,11 @@ export async function awaitOutsideStart(
     const query = { since: (Date.parse(State.StartedAt) / 1000).toFixed(3), filters }
     const input = addAbortSignal(signal, await engine.stream('GET', '/events', { query, signal }))
     for await (const { Action, Actor } of eventsIn(input)) {
-      if (Action === 'kill' && Actor?.Attributes?.signal !== '9') action ??= 'signalled'
-      if (Action === 'stop' && action !== undefined) action = 'stopped'
-      if (Action === 'die' && action !== undefined) onWait()
-      if (Action === (action === undefined ? 'die' : 'start')) break
+      if (Action === 'kill') action ??= Actor?.Attributes?.signal === '9' ? 'killed' : 'signalled'
+      const mayRestart = action === 'signalled' || action === 'stopped'
+      if (Action === 'stop' && mayRestart) action = 'stopped'
+      if (Action === 'die' && mayRestart) onWait()
+      if (Action === (mayRestart ? 'start' : 'die')) break
     }
   } catch {
     // The time is up, or the engine has no events. What has been seen counts.

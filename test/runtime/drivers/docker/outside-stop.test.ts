@@ -72,12 +72,12 @@ t.test('a program that exits some time after a signal to reload has finished', a
   t.strictSame(await unit.wait(), { code: 0 })
 })
 
-for (const [name, history] of [
-  ['an exit', ['die']],
-  ['docker kill', ['kill 9', 'die']],
+for (const [name, history, why] of [
+  ['an exit', ['die'], /^$/],
+  ['docker kill, which is named as the cause', ['kill 9', 'die'], /killed through Docker/],
 ] as const)
   t.test(`no restart is awaited after ${name}`, async (t) => {
     const { unit } = exitedAfter(history)
     unit.watchOutsideChanges(() => t.fail('it waits'))
-    t.strictSame(await unit.wait(), { code: 0 })
+    t.match((await unit.wait()).why ?? '', why)
   })
