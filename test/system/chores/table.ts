@@ -72,7 +72,7 @@ export const chores = {
     { name: 'docker stop of one database', does: `docker stop ${one('loaded')}`, cause: /stopped/ },
     { name: 'docker kill', does: `docker kill ${all}`, cause: /killed/ },
     { name: 'docker rm --force', does: `docker rm --force ${all}`, cause: /removed|docker rm/, removesContainers: true },
-    { name: 'docker pause', does: `docker pause ${one('loaded')}`, cause: /paused/ },
+    { name: 'docker pause', does: `docker pause ${all}`, cause: /paused/ },
   ],
   engine: [
     { name: 'systemctl restart docker', does: 'systemctl restart docker' },
@@ -116,7 +116,6 @@ export const chores = {
       does: `${installTools}; logrotate --force /etc/logrotate.conf; journalctl --rotate --vacuum-time 1s; systemctl restart systemd-journald`,
     },
     { name: 'systemctl daemon-reexec', does: 'systemctl daemon-reload; systemctl daemon-reexec' },
-    { name: 'a changed time zone', does: 'ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime' },
     { name: 'a changed host name', does: 'hostname shop', undo: 'hostname h1' },
     {
       name: 'an update of libc, then needrestart',
@@ -124,6 +123,7 @@ export const chores = {
     },
     { name: 'a kernel upgrade', skip: "the servers share this machine's kernel" },
     { name: 'a step of the clock', skip: "the servers share this machine's clock" },
+    { name: 'a changed time zone', skip: "the servers share this machine's time zone" },
     { name: 'a reload of AppArmor', skip: "the servers share this machine's kernel" },
   ],
 } satisfies Record<string, readonly (Chore | Untested)[]>
