@@ -42,6 +42,8 @@ export class TaskChecks {
   probeFailure: TaskReason | undefined
   /** Why the task is not ready. */
   #unready: string | undefined
+  /** What somebody else has done to the task, such as a pause. Probes fail then too, but they do not know the remedy. */
+  #outsideFault: string | undefined
   readonly #runner: CheckedTask
   readonly #options: TaskChecksOptions
 
@@ -98,6 +100,11 @@ export class TaskChecks {
     this.#report('healthy-again')
   }
 
+  recordOutsideFault(detail: string | undefined): void {
+    this.#outsideFault = detail
+    this.#report('healthy-again')
+  }
+
   /**
    * Probes readiness until the signal aborts. `reason` says why the task is not ready at first: '' if that is not known yet, and
    * undefined if it is ready.
@@ -125,7 +132,8 @@ export class TaskChecks {
 
   /** @param recovered The reason if both checks pass. */
   #report(recovered: 'healthy-again' | 'ready-again'): void {
-    const health = this.probeFailure ?? { code: recovered }
-    this.#runner.reportReason(this.#unready === undefined ? health : { code: 'not-ready', detail: this.#unready })
+    const detail = this.#outsideFault
+    const health: TaskReason = detail ? { code: 'health-check-failing', detail } : (this.probeFailure ?? { code: recovered })
+    this.#runner.reportReason(this.#unready === undefined ? health : { code: 'not-ready', detail: detail ?? this.#unready })
   }
 }

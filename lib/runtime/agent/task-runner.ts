@@ -424,7 +424,7 @@ export class TaskRunner {
       unit.watchOutsideChanges?.((detail) => {
         if (over.signal.aborted) return
         if (detail === undefined) this.#openTraffic(unit)
-        this.#checks.recordProbe(detail === undefined ? undefined : { code: 'health-check-failing', detail })
+        this.#checks.recordOutsideFault(detail)
       })
       if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, anySignal([signal, over.signal]))
       this.#failAfterExit(unit, over).catch(() => {}) // `wait` still reports the end
