@@ -53,7 +53,8 @@ t.test('a stack keeps a local image whose tag is gone', { timeout }, async (t) =
   const { run, running, inside } = projectOf('wiki', { app: { ...server, image: 'wiki:1' } })
   await run('skein compose up -d')
   const id = await running('app')
-  await eventually('skein has tagged the image', async () => (await run('docker images')).text.includes('held-'))
+  const tags = async () => (await run("docker image inspect -f '{{.RepoTags}}' wiki:1")).stdout
+  await eventually('skein has tagged the image', async () => (await tags()).includes('held-'))
   // `docker image prune --all` does this with the classic image store.
   await run('docker rmi wiki:1; skein compose up -d; skein deploy --yes')
   t.equal(await running('app'), id)
