@@ -13,7 +13,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { ContainerGuard, removeGuarded } from '../../../lib/runtime/drivers/docker/container-guard.js'
 import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
-import { PausedContainers } from '../../../lib/runtime/drivers/docker/pauses.js'
+import { PausedContainers } from '../../../lib/runtime/drivers/docker/interruptions/pauses.js'
 
 t.test('a container that is paused when its peer hangs or ends is resumed, and not removed', async (t) => {
   const dir = t.testdir()

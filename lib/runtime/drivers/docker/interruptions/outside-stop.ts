@@ -4,8 +4,8 @@
  */
 import { addAbortSignal, type Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
-import { anySignal } from '../../../base/async/any-signal.js'
-import type { Engine } from './engine.js'
+import { anySignal } from '../../../../base/async/any-signal.js'
+import type { Engine } from '../engine.js'
 
 /** `signalled`: the container has had a signal from outside, and may have exited for another reason, as after `kill -s HUP`. */
 export type OutsideAction = 'signalled' | 'stopped' | 'killed'

@@ -3,9 +3,9 @@
  * overlapped a pause is no evidence about the container's health. Also finds the containers that somebody else has paused.
  */
 import type Dockerode from 'dockerode'
-import type { ContainerGuard } from './container-guard.js'
-import type { Engine } from './engine.js'
-import { dockerLabels } from './labels.js'
+import type { ContainerGuard } from '../container-guard.js'
+import type { Engine } from '../engine.js'
+import { dockerLabels } from '../labels.js'
 
 /** How long a pause is remembered. No health check takes longer. */
 const rememberedMs = 3_600_000

@@ -4,8 +4,8 @@
  */
 import { PassThrough } from 'node:stream'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
-import { type ContainerParts, ContainerUnit } from '../../../../lib/runtime/drivers/docker/container-unit.js'
+import { deferred } from '../../../../../lib/base/async/deferred.js'
+import { type ContainerParts, ContainerUnit } from '../../../../../lib/runtime/drivers/docker/container-unit.js'
 
 const runOf = (run: number, Running: boolean) => ({
   Id: 'abc',
