@@ -4,6 +4,7 @@
  * result is a digest or a set of local image ids. Workers receive no registry credentials for this.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -23,6 +24,7 @@ import { declarationsIn } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
 import { ownImageViolation } from '../../model/spec/remote-needs.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { invalidSpecError } from '../../model/validate.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
@@ -91,7 +93,7 @@ export async function findImagePin(
   const owner = scopedIn(store.view(), namespace)
   const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
   const targets = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesQueriedMax)
-  const found = await findOnNodes(deps, targets, image, spec.name, namespace)
+  const found = await findOnNodes(deps, targets, image, spec, namespace)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A driver that runs tasks on a remote system may reach a registry that the leader cannot.
   const hasCopy = abilities.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
@@ -112,6 +114,11 @@ export async function findImagePin(
   const usable = suitable.length > 0 ? nodeImages : withoutStandIns(image, nodeImages, currentTask)
   const pin = choosePin(image, response, withoutDigests(usable, rebuilt), currentTask, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
+  const untagged = found.flatMap(({ node, isUntagged }) => (isUntagged && pin?.localImage ? node.name : []))
+  if (untagged.length > 0) {
+    const cause = `the tag ${image} is gone on ${untagged.join(', ')}, as after a prune, so the image that was deployed under it stays`
+    return { spec: pinned, warning: `${spec.name}: ${cause}; if you have loaded a newer one, load it again and deploy` }
+  }
   if (response?.type === 'found' || (response === undefined && (pin !== undefined || targets.length === 0)))
     return { spec: pinned }
   const reason =
@@ -187,27 +194,33 @@ async function findOnNodes(
   { engines, store }: ImageDeps,
   nodes: readonly Node[],
   image: string,
-  name: string,
+  spec: ServiceSpec,
   namespace: string,
 ) {
   const owner = scopedIn(store.view(), namespace)
   const found = await engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs)
-  const ids = found.some(({ response }) => response.id === undefined) ? recordedIds(store.view(), image, name, namespace) : {}
+  const ids = found.some(({ response }) => response.id === undefined) ? recordedIds(store.view(), image, spec, namespace) : {}
   return await Promise.all(
     found.map(async (tagged) => {
       const id = tagged.response.id === undefined && Object.hasOwn(ids, tagged.node.name) && ids[tagged.node.name]
       const [recorded] = id ? await engines.callAll([tagged.node], 'findImage', { image: id, ...owner }, lookUpMs) : []
-      return recorded ?? tagged
+      return { ...(recorded ?? tagged), isUntagged: recorded?.response.id !== undefined }
     }),
   )
 }
 
-/** By node name, the ids of the local image that the service has or last had under the tag. A new service takes another's. */
-function recordedIds(view: StoreView, image: string, name: string, namespace: string): LocalImage['ids'] {
+/**
+ * By node name, the ids of the local image that the service has or last had under the tag. A new service takes those on which the
+ * others of its stack agree.
+ */
+function recordedIds(view: StoreView, image: string, { name, labels }: ServiceSpec, namespace: string): LocalImage['ids'] {
+  const isUser = ({ task: { localImage } }: ServiceSpec) => localImage?.name === image && localImage.stored === undefined
+  const present = Array.from(view.servicesIn(namespace), ({ spec }) => spec).filter(isUser)
   const removed = [...view.retainedServices()].flatMap((each) => (namespaceOf(each) === namespace && each.removed) || [])
-  const specs = [...Array.from(view.servicesIn(namespace), ({ spec }) => spec), ...removed]
-  const users = specs.filter(({ task: { localImage } }) => localImage?.name === image && localImage.stored === undefined)
-  return (users.find((spec) => spec.name === name) ?? users[0])?.task.localImage?.ids ?? {}
+  const own = [...present, ...removed.filter(isUser)].find((spec) => spec.name === name)
+  const ofStack = present.filter((spec) => labels?.[stackLabel] !== undefined && spec.labels?.[stackLabel] === labels[stackLabel])
+  const [ids = {}, ...others] = (own ? [own] : ofStack).map(({ task }) => task.localImage?.ids)
+  return others.every((each) => isDeepStrictEqual(each, ids)) ? ids : {}
 }
 
 /**

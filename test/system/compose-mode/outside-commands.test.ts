@@ -56,7 +56,8 @@ t.test('a stack keeps a local image whose tag is gone', { timeout }, async (t) =
   const tags = async () => (await run("docker image inspect -f '{{.RepoTags}}' wiki:1")).stdout
   await eventually('skein has tagged the image', async () => (await tags()).includes('held-'))
   // `docker image prune --all` does this with the classic image store.
-  await run('docker rmi wiki:1; skein compose up -d; skein deploy --yes')
+  t.match((await run('docker rmi wiki:1; skein compose up -d; skein deploy --yes')).text, /the tag wiki:1 is gone/)
+  t.notMatch((await run('skein stack plan -c compose.yaml other; true')).text, /is gone/, 'another stack does not get that image')
   t.equal(await running('app'), id)
   await run('skein compose down; skein compose up -d; skein compose run -T app true')
   t.match(await inside('app', 'ls /first'), { code: 0 })
