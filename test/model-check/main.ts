@@ -11,7 +11,7 @@ import { messageOf } from '../../lib/base/errors.js'
 import type { planServices } from '../../lib/control/orchestrator/index.js'
 import { comparingStepper } from './compare.js'
 import { disturbances } from './disturbances.js'
-import { replay, UsageError } from './replay.js'
+import { listOf, replay, UsageError } from './replay.js'
 import { type Scope, scopes } from './scopes.js'
 import { search } from './search.js'
 import { Stepper } from './steps.js'
@@ -73,13 +73,6 @@ function readFlags() {
   } catch (error) {
     throw new UsageError(messageOf(error))
   }
-}
-
-function listOf(flag: string, input: string | undefined, known: readonly string[]): readonly string[] | undefined {
-  const names = input?.split(',').map((name) => name.trim())
-  const unknown = names?.find((name) => !known.includes(name))
-  if (unknown !== undefined) throw new UsageError(`${flag}: expected some of ${known.join(', ')}, got '${unknown}'`)
-  return names
 }
 
 async function plannerIn(dir: string): Promise<typeof planServices> {

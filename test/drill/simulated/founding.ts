@@ -29,7 +29,7 @@ export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
 
 /** Bootstraps a cluster of three managers. Its feature level then rises to that of their release. */
 export function bootstrapCluster(
-  { hosts, time }: Site,
+  { hosts, time }: Pick<Site, 'hosts' | 'time'>,
   { cluster, dataKey, access, keys }: PlannedFounder,
   idRandom = time.random,
 ): void {

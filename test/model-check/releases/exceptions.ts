@@ -1,0 +1,56 @@
+/** The violations that the release search tolerates, each with the reason why no orchestrator could do better. */
+import type { Exception } from '../../support/exceptions.js'
+import type { Violation } from './properties.js'
+import type { Intervention, ReleaseSimulation } from './simulation.js'
+
+type Rule = Exception & {
+  readonly property: Violation['property']
+  covers(violation: Violation, sim: ReleaseSimulation): boolean
+}
+
+export const exceptions: readonly Rule[] = [
+  ...(['serving', 'effect', 'rollback'] as const).map(
+    (property): Rule => ({
+      name: 'the operator has stopped the service',
+      why: 'It must not run until somebody starts it.',
+      property,
+      covers: ({ key, text }, sim) => /is down|does not run/.test(text) && isStopped(sim, key),
+    }),
+  ),
+  ...(['effect', 'rollback'] as const).flatMap((property): Rule[] => [
+    {
+      name: 'the migration has failed',
+      why: 'The new versions need its schema, and the old ones need the services that the release would prune.',
+      property,
+      covers: (violation, sim) => !violation.call?.isRollback && since(violation, sim).some(({ action }) => action === 'fail'),
+    },
+    {
+      name: 'the operator has stopped a service that the release writes',
+      why: 'That countermands the release, whose version of the service can no longer be tried.',
+      property,
+      covers: (violation, sim) => !sim.isProbing && since(violation, sim).some(({ action, key }) => action === 'stop' && violation.call?.writes.includes(key)),
+    },
+    {
+      name: 'the call gave up before the prune',
+      why: 'A removal cannot be undone, so it does not happen once its caller has stopped watching.',
+      property,
+      covers: ({ call, text }, sim) =>
+        text.endsWith('not pruned') && call !== undefined && (call.stop.signal.aborted || sim.deadlines.has(sim.calls.indexOf(call))),
+    },
+  ]),
+  {
+    name: 'the operator has restarted the migration',
+    why: 'Ending the run is what the command asks for.',
+    property: 'warning',
+    covers: ({ key }, { interventions }) => interventions.some((each) => each.action === 'restart' && each.key === key),
+  },
+]
+
+function isStopped({ interventions, isProbing }: ReleaseSimulation, key: string | undefined): boolean {
+  return interventions.some((each) => each.action === 'stop' && each.key === key) && (isProbing || true)
+}
+
+/** What has happened since the call began. */
+function since({ call }: Violation, { interventions }: ReleaseSimulation): readonly Intervention[] {
+  return interventions.filter(({ atMs }) => call !== undefined && atMs >= call.sinceMs)
+}
