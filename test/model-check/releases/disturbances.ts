@@ -59,6 +59,9 @@ export const disturbances: Readonly<Record<string, Disturbance>> = {
   ),
 }
 
+/** An update, restart or stop of any service, and a new domain for `web`. */
+export const serviceCommands = Object.keys(disturbances).filter((name) => /^(route|update|restart|stop) /.test(name))
+
 export function nextVersion({ calls }: ReleaseSimulation): string {
   return `v${calls.length + 1}`
 }

@@ -14,7 +14,9 @@ export const exceptions: readonly Rule[] = [
       name: 'the operator has stopped the service',
       why: 'It must not run until somebody starts it.',
       property,
-      covers: ({ key, text }, sim) => /is down|does not run/.test(text) && isStopped(sim, key),
+      covers: ({ key, text }, sim) => 
+        // The final probe starts all services.
+        (property === 'serving' || (!sim.isProbing && text.endsWith('does not run'))) && isStopped(sim, key),
     }),
   ),
   ...(['effect', 'rollback'] as const).flatMap((property): Rule[] => [
@@ -29,6 +31,23 @@ export const exceptions: readonly Rule[] = [
       why: 'That countermands the release, whose version of the service can no longer be tried.',
       property,
       covers: (violation, sim) => !sim.isProbing && since(violation, sim).some(({ action, key }) => action === 'stop' && violation.call?.writes.includes(key)),
+    },
+    {
+      name: 'the operator has stopped a dependency',
+      why: '`depends_on` forbids starting the new versions while it is stopped.',
+      property,
+      covers: ({ call }, sim) =>
+        !sim.isProbing && isStopped(sim, 'api') && call?.writes.some((key) => key === 'web' || key === 'admin') === true,
+    },
+    {
+      name: 'the operator has replaced a spec that the release had written',
+      why: 'The later command wins, so the release can no longer show that its own spec works, and must not act as if it had.',
+      property,
+      covers: (violation, sim) =>
+        !sim.isProbing &&
+        since(violation, sim).some(
+          ({ action, key, wasWritten }) => action === 'update' && wasWritten && violation.call?.writes.includes(key),
+        ),
     },
     {
       name: 'the call gave up before the prune',
@@ -46,8 +65,8 @@ export const exceptions: readonly Rule[] = [
   },
 ]
 
-function isStopped({ interventions, isProbing }: ReleaseSimulation, key: string | undefined): boolean {
-  return interventions.some((each) => each.action === 'stop' && each.key === key) && (isProbing || true)
+function isStopped({ interventions }: ReleaseSimulation, key: string | undefined): boolean {
+  return interventions.some((each) => each.action === 'stop' && each.key === key)
 }
 
 /** What has happened since the call began. */

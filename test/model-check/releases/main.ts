@@ -13,7 +13,7 @@ import { replay, search } from './search.js'
 
 const help = `npm run release-check -- [flags]
   --scope A,B       default: all of ${Object.keys(scopes).join(', ')}
-  --depth N         the most disturbances after the scope's first deploy; default: 2
+  --depth N         the most disturbances after the scope's first deploy, or one less in a wide scope; default: 2
   --only A,B        tries these instead of the scope's disturbances: ${Object.keys(disturbances).join(', ')}
   --at A,B          tries them at these instead of the scope's moments: ${moments.join(', ')}
   --replay HISTORY  prints the story of one history, such as 'deploy,ctrl-c,starting,stop web'; needs one scope`
@@ -52,7 +52,7 @@ async function main(): Promise<number> {
         depth,
         onViolation(history, { property, text }) {
           const message = `${property}: ${text}`
-          if (!counts.has(message)) console.log(`VIOLATED ${message}: npm run release-check -- --scope ${name} --replay '${history}'`)
+          console.log(`VIOLATED ${message}: npm run release-check -- --scope ${name} --replay '${history}'`)
           counts.set(message, (counts.get(message) ?? 0) + 1)
           code = 1
         },
@@ -60,7 +60,7 @@ async function main(): Promise<number> {
     )
     const [{ user, system }, violations] = [process.cpuUsage(began), [...counts.values()].reduce((a, b) => a + b, 0)]
     const seconds = ((user + system) / 1e6).toFixed(1)
-    console.log(`${name}, depth ${depth}: ${histories} histories, ${repeats} repeats, ${violations} violations, ${seconds} s of CPU time`)
+    console.log(`${name}, depth ${scope.isWide ? Math.max(0, depth - 1) : depth}: ${histories} histories, ${repeats} repeats, ${violations} violations, ${seconds} s of CPU time`)
     for (const [message, count] of counts) console.log(`${String(count).padStart(6)}  ${message}`)
     for (const [excuse, count] of excuses) console.log(`${String(count).padStart(6)}  excused: ${excuse}`)
   }

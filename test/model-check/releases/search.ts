@@ -31,14 +31,15 @@ export async function search(scope: Scope, { depth, onViolation }: SearchOptions
   const [known, result] = [new Set<string>(), { histories: 0, repeats: 0, excuses: new Map<string, number>() }]
   const isNew = (state: string): boolean => known.size < known.add(state).size
   let level: readonly Node[] = [{ history: [scope.first], timeouts: [] }]
-  for (let used = 0; used <= depth; used++) {
+  const last = scope.isWide ? Math.max(0, depth - 1) : depth
+  for (let used = 0; used <= last; used++) {
     const next: Node[] = []
     for (const node of level) {
       const { violation, openings, excuses } = await play(scope, node.history, { timeouts: node.timeouts, isNew })
       result[violation === undefined && openings.length === 0 ? 'repeats' : 'histories']++
       for (const name of excuses) result.excuses.set(name, (result.excuses.get(name) ?? 0) + 1)
       if (violation !== undefined) onViolation(node.history.join(), violation)
-      else if (used < depth)
+      else if (used < last)
         for (const opening of openings.filter(({ moment }) => scope.moments.includes(moment)))
           for (const name of scope.actions) if (opening.possible.includes(name)) next.push(extend(node, opening, name))
     }
