@@ -54,9 +54,19 @@ export const exceptions: readonly Rule[] = [
       why: 'A removal cannot be undone, so it does not happen once its caller has stopped watching.',
       property,
       covers: ({ call, text }, sim) =>
-        text.endsWith('not pruned') && call !== undefined && (call.stop.signal.aborted || sim.deadlines.has(sim.calls.indexOf(call))),
+        text.endsWith('not pruned') && call !== undefined && sim.hasGivenUp(call),
     },
   ]),
+  {
+    name: 'the release waits for a service that the operator has stopped',
+    why: 'Its version is untried, so there is no verdict until somebody starts it. The call and `follow` stop waiting, and say why.',
+    property: 'agreement',
+    covers: ({ told }, { interventions }) =>
+      told?.outcome === 'under-way' &&
+      told.followed === 'PRECONDITION' &&
+      ['ABORTED', 'PRECONDITION', undefined].includes(told.end) &&
+      interventions.some(({ action }) => action === 'stop'),
+  },
   {
     name: 'the operator has restarted the migration',
     why: 'Ending the run is what the command asks for.',

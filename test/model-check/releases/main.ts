@@ -15,7 +15,7 @@ const help = `npm run release-check -- [flags]
   --scope A,B       default: all of ${Object.keys(scopes).join(', ')}
   --depth N         the most disturbances after the scope's first deploy, or one less in a wide scope; default: 2
   --only A,B        tries these instead of the scope's disturbances: ${Object.keys(disturbances).join(', ')}
-  --at A,B          tries them at these instead of the scope's moments: ${moments.join(', ')}
+  --at A,B          tries the first at these instead of the scope's moments: ${moments.join(', ')}
   --replay HISTORY  prints the story of one history, such as 'deploy,ctrl-c,starting,stop web'; needs one scope`
 
 try {

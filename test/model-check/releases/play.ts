@@ -13,8 +13,8 @@ import type { Violation } from './properties.js'
 import { passwords, stack, type Variant } from './shop.js'
 import { ReleaseSimulation } from './simulation.js'
 
-/** `now` follows the last disturbance at once. The others come when a migration starts, `web` starts or is healthy, or all is quiet. */
-export const moments = ['now', 'migrating', 'starting', 'serving', 'settled'] as const
+/** `now` follows the last disturbance at once. `migrated` comes when `admin` starts, and `starting` when `web` does. */
+export const moments = ['now', 'migrated', 'starting', 'settled'] as const
 export type Moment = (typeof moments)[number]
 
 /** A moment after the last disturbance of a history. */
@@ -39,6 +39,7 @@ export interface PlayOptions {
   readonly isNew?: (state: string) => boolean
 }
 
+const momentOfStart: Readonly<Record<string, Moment>> = { admin: 'migrated', web: 'starting' }
 /** The time between a moment's event and the next disturbance, and after each disturbance. */
 const gapMs = 300
 const quietMs = 3_000
@@ -60,7 +61,7 @@ export async function play(variant: Variant, history: readonly string[], options
     const played = async (): Promise<undefined> => {
       await setUp(sim, hosts.length)
       await disturb(sim, history)
-      if (options.isNew?.(await stateOf(sim)) === false) return
+      if (options.isNew?.(stateOf(sim)) === false) return
       await settle(sim, openings)
       await checker.settled()
       await probe(sim)
@@ -111,8 +112,7 @@ async function settle(sim: ReleaseSimulation, openings: Opening[], until?: strin
   for (; !(await hasSettled(sim, Math.max(beganMs, checker.changedAtMs))); await sim.sleep(gapMs)) {
     if (time.nowMs > beganMs + 400_000) checker.finds({ property: 'ending', text: 'the stack does not settle' })
     for (const { task, state, program } of sim.containers()) {
-      const isWeb = program.name === 'web'
-      const moment = state === 'healthy' ? isWeb && 'serving' : state === 'starting' && (isWeb ? 'starting' : program.role === 'migration' && 'migrating')
+      const moment = state === 'starting' && momentOfStart[program.name]
       if (moment && !seen.has(task + state) && open(moment)) return true
     }
   }
@@ -128,15 +128,14 @@ async function hasSettled(sim: ReleaseSimulation, changedAtMs: number): Promise<
   if (idleMs < quietMs && !isLooping) return false
   if (idleMs >= stuckMs) return true
   if (sim.openCall !== undefined) return false
-  const release = sim.leader?.peer?.manager.store.view().releasesOf({ stack }).at(-1)
-  return release !== undefined && (await sim.cluster.stacks.history(stack)).items[0]?.outcome !== 'under-way'
+  return (await sim.cluster.stacks.history(stack)).items[0]?.outcome !== 'under-way'
 }
 
-/** Summarises what decides the future. Ages and ended tasks are left out. */
-async function stateOf(sim: ReleaseSimulation): Promise<string> {
-  const { items } = await sim.cluster.services.list()
+/** Summarises what decides the future. Ages and ended tasks are left out. It makes no call, which would take time. */
+function stateOf(sim: ReleaseSimulation): string {
+  const services = [...(sim.leader?.peer?.manager.store.view().services() ?? [])]
   return JSON.stringify([
-    items.map(({ spec, specVersion, stopped, rollout }) => [spec, specVersion, stopped !== undefined, rollout?.phase]),
+    services.map(({ spec, specVersion, stopped, rollout }) => [spec, specVersion, stopped !== undefined, rollout?.phase]),
     sim.containers().flatMap(({ program, state }) => (state === 'exited' ? [] : `${program.name} ${program.version} ${state}`)).sort(),
     sim.releases.map(({ label, end }) => [label, end]),
     [sim.files, [...sim.schemas], [...sim.troubles], sim.checker.crashes, sim.elections],

@@ -17,7 +17,7 @@ export const properties = {
   rollback: 'A rollback ends on the last release whose specs all worked.',
   migration: 'No task runs before its migration.',
   login: 'A version never serves without the access rules that its release gave it.',
-  agreement: 'The call, the history and `follow` agree.',
+  agreement: 'The call, the history and `follow` agree, unless the call gave up waiting.',
   effect: 'The newest release takes effect and succeeds, if its specs are good.',
   warning: 'No migration is cut short, and no one-time service runs again, without a warning.',
   ending: 'Every call ends, the stack settles, and nothing throws or logs an error.',
@@ -29,15 +29,17 @@ export interface Violation {
   /** The service, as the stack file names it. */
   readonly key?: string
   readonly call?: ReleaseCall
+  /** What the call, `follow` and the history have said. */
+  readonly told?: { readonly end: string | undefined; readonly followed: string; readonly outcome: string }
 }
 
 /** A version has surely worked once it has been healthy for this long: its monitor period, and the time to report that. */
 const provenMs = monitorMs + 1_500
 /** The outcome in the history that matches the end of a call. Any other error matches `failed`. */
-const outcomes: Readonly<Record<string, readonly string[]>> = {
-  succeeded: ['succeeded'],
-  VERSION_CONFLICT: ['superseded'],
-  ABORTED: ['interrupted'],
+const outcomes: Readonly<Record<string, string>> = {
+  succeeded: 'succeeded',
+  VERSION_CONFLICT: 'superseded',
+  ABORTED: 'interrupted',
 }
 
 export class Judge implements SiteObserver {
@@ -128,9 +130,8 @@ export class Judge implements SiteObserver {
   async callEnded(call: ReleaseCall, end: string): Promise<void> {
     if (call.isRollback && call.release === undefined && end === 'PRECONDITION') this.#refusedRollback(call)
     if (call.release === undefined || this.#sim.isProbing || end === 'detached') return
-    if (call.stop.signal.aborted || this.#sim.deadlines.has(this.#sim.calls.indexOf(call)))
-      return void this.excuses.add('the call gave up waiting')
-    await this.#compare(call, end)
+    // A call that gave up waiting has no verdict to compare. `settled` compares the other two.
+    if (!this.#sim.hasGivenUp(call)) await this.#compare(call, end)
   }
 
   /** Checks the stack once nothing changes any more. */
@@ -211,14 +212,14 @@ export class Judge implements SiteObserver {
       stacks.history(stack),
     ])
     const outcome = items.find(({ number }) => number === release)?.outcome ?? ''
-    const isRight = followed === (end ?? followed) && (outcomes[followed] ?? ['failed']).includes(outcome)
-    const told = `${end === undefined ? '' : `the call says ${end}, `}follow says ${followed}, and the history says ${outcome}`
-    if (!isRight) this.finds({ property: 'agreement', call, text: told })
+    if (followed === (end ?? followed) && outcome === (outcomes[followed] ?? 'failed')) return
+    const text = `${end === undefined ? '' : `the call says ${end}, `}follow says ${followed}, and the history says ${outcome}`
+    this.finds({ property: 'agreement', call, text, told: { end, followed, outcome } })
   }
 
   #started(container: Container): void {
     const [sim, { name, version }] = [this.#sim, container.program]
-    if (['api', 'web', 'admin'].includes(name) && isGood(version) && !sim.schemas.has(schemaOf(version)))
+    if (['api', 'web', 'admin'].includes(name) && isGood(version) && Math.max(0, ...sim.schemas) < schemaOf(version))
       if (name !== 'api' || sim.variant.migration !== 'pre-deploy')
         this.finds({ property: 'migration', key: name, text: `${name} starts before its migration has succeeded` })
     if (name === 'seed' && this.#seenWorking.has(labelOf(container)) && !sim.releases.at(-1)?.warnings.some((text) => text.includes(name)))

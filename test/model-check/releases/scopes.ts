@@ -7,6 +7,7 @@ export interface Scope extends Variant {
   /** The deploy that begins each history. It does not count towards the depth. */
   readonly first: string
   readonly actions: readonly string[]
+  /** When the first disturbance comes. The others follow it at once, or wait for `settled` if it did. */
   readonly moments: readonly Moment[]
   /** It has so many disturbances that it is searched one level less deep than the others. */
   readonly isWide?: true
@@ -15,7 +16,7 @@ export interface Scope extends Variant {
 const ofReleases = ['deploy', 'deploy mail', 'rollback', 'ctrl-c', 'timeout', 'fail migration', 'retry migration', 'elect']
 
 export const scopes: Readonly<Record<string, Scope>> = {
-  everything: { first: 'deploy', actions: [...ofReleases, ...serviceCommands], moments: ['now', 'starting'], isWide: true },
+  everything: { first: 'deploy', actions: [...ofReleases, ...serviceCommands], moments: ['now', 'migrated', 'starting'], isWide: true },
   releases: { first: 'deploy', actions: ofReleases, moments: ['now'] },
   commands: {
     first: 'deploy',

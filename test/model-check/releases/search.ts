@@ -34,13 +34,14 @@ export async function search(scope: Scope, { depth, onViolation }: SearchOptions
   const last = scope.isWide ? Math.max(0, depth - 1) : depth
   for (let used = 0; used <= last; used++) {
     const next: Node[] = []
+    const due = scope.moments.map((moment) => (used === 0 || moment === 'settled' ? moment : 'now'))
     for (const node of level) {
       const { violation, openings, excuses } = await play(scope, node.history, { timeouts: node.timeouts, isNew })
       result[violation === undefined && openings.length === 0 ? 'repeats' : 'histories']++
       for (const name of excuses) result.excuses.set(name, (result.excuses.get(name) ?? 0) + 1)
       if (violation !== undefined) onViolation(node.history.join(), violation)
       else if (used < last)
-        for (const opening of openings.filter(({ moment }) => scope.moments.includes(moment)))
+        for (const opening of openings.filter(({ moment }) => due.includes(moment)))
           for (const name of scope.actions) if (opening.possible.includes(name)) next.push(extend(node, opening, name))
     }
     level = next

@@ -9,7 +9,7 @@ import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import { stackOf } from '../../pairs/simulation/set-up.js'
 
 /**
- * A stack file, as the image tag of each service. `migrate: 'v2'` migrates to schema 2, which `web: 'v2'` and `admin: 'v2'` need.
+ * A stack file, as the image tag of each service. `migrate: 'v2'` migrates to schema 2, and `web: 'v2'` needs at least that.
  * `web: 'v2-hangs'` and `web: 'v2-crashes'` need no migration, and never work.
  */
 export type Files = Readonly<Record<string, string>>

@@ -116,6 +116,11 @@ export class ReleaseSimulation extends Site {
     return this.calls.filter(({ release }) => release !== undefined)
   }
 
+  /** True after Ctrl-C, or if the call was given a deadline that expires. */
+  hasGivenUp(call: ReleaseCall): boolean {
+    return call.stop.signal.aborted || this.deadlines.has(this.calls.indexOf(call))
+  }
+
   running(key: string): readonly Container[] {
     return this.containers().filter((each) => each.program.name === key && isRunning(each))
   }
