@@ -61,8 +61,8 @@ export const expectedRejections: readonly ExpectedRejection[] = [
   {
     reason: 'VERSION_CONFLICT/superseded',
     commands: waitingCommands,
-    when: 'a later command has asked for another version',
-    applies: ({ sinceMs }, { checker }) => checker.progress.requestedAfter(sinceMs).length > 0,
+    when: 'another command has written another version since it began',
+    applies: (attempt, { checker }) => checker.progress.isOvertaken(attempt),
   },
   {
     reason: 'UPDATE_PAUSED/canary',
@@ -102,6 +102,12 @@ export const expectedRejections: readonly ExpectedRejection[] = [
     applies: (_, { ledger }) => ledger.hasOverlap,
   },
   { reason: 'ABORTED', commands: ['rename (cancel)'], when: 'the caller has cancelled the deploy', applies: () => true },
+  {
+    reason: 'ABORTED',
+    commands: ['stack deploy'],
+    when: 'the operator has stopped a service that the release writes',
+    applies: ({ sinceMs }, { ledger }) => ledger.stoppedUntilMs >= sinceMs,
+  },
   { reason: 'BAD_ACCESS_KEY', commands: ['rename (revoke)'], when: "the caller's key is revoked", applies: () => true },
   {
     reason: 'PRECONDITION/not-applicable',

@@ -14,6 +14,8 @@ import type { PairSimulation } from '../simulation/simulation.js'
 export interface Rollout {
   readonly label: string
   readonly sinceMs: number
+  /** When its write was acknowledged, or infinite until then. Default: `sinceMs`. */
+  writtenAtMs?: number
   /** For a command that names no version, such as a rollback, this is set from the acknowledgement. */
   version: string | undefined
   /** A command stays `open` if an expected pause or canary ended its wait. A `failed` command may still have been applied. */
@@ -38,6 +40,19 @@ export class ProgressChecker {
 
   requestedAfter(sinceMs: number): readonly Rollout[] {
     return this.rollouts.filter((each) => each.sinceMs > sinceMs && each.outcome !== 'refused')
+  }
+
+  /** True if another command's write may have come after this command began. A write can wait for a leader, or a migration. */
+  isOvertaken(attempt: Attempt): boolean {
+    return this.requestedAfter(-1).some((each) => each !== attempt && (each.writtenAtMs ?? each.sinceMs) > attempt.sinceMs)
+  }
+
+  /** Called when a held update is written. It then counts as newer than all acknowledged commands. */
+  takesEffect(rollout: Rollout, version: string): void {
+    const { rollouts } = this
+    rollouts.splice(rollouts.indexOf(rollout), 1)
+    rollouts.splice(rollouts.findLastIndex((each) => each.writtenAtMs !== Number.POSITIVE_INFINITY) + 1, 0, rollout)
+    Object.assign(rollout, { version, writtenAtMs: this.#sim.time.nowMs })
   }
 
   /** Returns whether the error is an expected rejection of the command, and reports a violation if it is not. */

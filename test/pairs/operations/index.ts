@@ -9,6 +9,7 @@ import { backups } from './backups.js'
 import { composeMode } from './compose-mode.js'
 import { counts } from './counts.js'
 import { faults } from './faults.js'
+import { migratingRelease } from './migrating-release.js'
 import { migrations } from './migrations.js'
 import type { Operation } from './operation.js'
 import { releases } from './releases.js'
@@ -30,6 +31,7 @@ const operations = {
   ...counts,
   ...stops,
   ...migrations,
+  ...migratingRelease,
   ...streams,
   ...settings,
   ...routes,

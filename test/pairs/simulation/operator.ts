@@ -95,7 +95,8 @@ export class Operator {
     // Until the response arrives, both the old and the new value are valid.
     ledger.settings = Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in sets)))
     try {
-      const written = await command.write(before)
+      attempt.writtenAtMs = Number.POSITIVE_INFINITY
+      const written = await command.write(before).finally(() => (attempt.writtenAtMs = time.nowMs))
       attempt.version ??= rollsOut?.(written) ?? (about === undefined ? versionOf(before) : undefined)
       ledger.settings = { ...ledger.settings, ...sets }
       ledger.replacesLoneTask ||= replacesTasks === true && before.desired <= 1

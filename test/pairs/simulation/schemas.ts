@@ -10,6 +10,8 @@ const longMs = 65_000
 export class Schemas {
   /** The schemas that each job has reached, in order. */
   readonly applied = new Map<string, readonly number[]>()
+  /** The image tags of the migrations that have succeeded. */
+  readonly completed = new Set<string>()
 
   /** The runs of the cron jobs that use a schema, each with its version. */
   readonly reports: string[] = []
@@ -28,6 +30,7 @@ export class Schemas {
       const applied = this.applied.get(name) ?? []
       if (version.endsWith('broken') || applied.some((each) => each > schema)) return false
       this.applied.set(name, [...applied, schema])
+      this.completed.add(version)
       return true
     }
     return { afterMs: version.endsWith('long') ? longMs : 2_000, outcome: 'completes', work }
