@@ -63,9 +63,15 @@ export const exceptions: readonly Rule[] = [
     property: 'agreement',
     covers: ({ told }, { interventions }) =>
       told?.outcome === 'under-way' &&
-      told.followed === 'PRECONDITION' &&
-      ['ABORTED', 'PRECONDITION', undefined].includes(told.end) &&
+      told.followed === 'service-stopped' &&
+      ['ABORTED', 'service-stopped', undefined].includes(told.end) &&
       interventions.some(({ action }) => action === 'stop'),
+  },
+  {
+    name: 'a rollback would change a stopped service',
+    why: 'Only the operator can say whether that service may start, so the rollback asks for `start`.',
+    property: 'rollback',
+    covers: ({ text }, { isProbing }) => !isProbing && text.endsWith('refused with service-stopped'),
   },
   {
     name: 'the operator has restarted the migration',

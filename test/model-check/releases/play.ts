@@ -44,7 +44,7 @@ const momentOfStart: Readonly<Record<string, Moment>> = { admin: 'migrated', web
 const gapMs = 300
 const quietMs = 3_000
 /** If a release still waits after this long without any change, it waits for the operator. */
-const stuckMs = 70_000
+const stuckMs = 130_000
 
 /** Only one history may be under way in a process. */
 export async function play(variant: Variant, history: readonly string[], options: PlayOptions): Promise<Played> {
@@ -135,7 +135,7 @@ async function hasSettled(sim: ReleaseSimulation, changedAtMs: number): Promise<
 function stateOf(sim: ReleaseSimulation): string {
   const services = [...(sim.leader?.peer?.manager.store.view().services() ?? [])]
   return JSON.stringify([
-    services.map(({ spec, specVersion, stopped, rollout }) => [spec, specVersion, stopped !== undefined, rollout?.phase]),
+    services.map(({ spec, specVersion, stopped, rollout }) => [spec, specVersion, stopped !== undefined, rollout?.phase]).map((each) => JSON.stringify(each)).sort(),
     sim.containers().flatMap(({ program, state }) => (state === 'exited' ? [] : `${program.name} ${program.version} ${state}`)).sort(),
     sim.releases.map(({ label, end }) => [label, end]),
     [sim.files, [...sim.schemas], [...sim.troubles], sim.checker.crashes, sim.elections],

@@ -113,12 +113,16 @@ export class Judge implements SiteObserver {
     }
   }
 
+  hasWorked(key: string, files: Files): boolean {
+    return this.#seenWorking.has(`${key} ${files[key]}`)
+  }
+
   /** Checks the release that a rollback has chosen, and returns its specs. */
   rollsBack(call: ReleaseCall, number: number | undefined): Files {
     const earlier = this.#sim.releases.slice(0, -1)
     const [target, due] = [earlier.find(({ release }) => release === number), earlier.findLast((each) => this.#worked.has(each))]
     const files = this.#stackAfter(target)
-    const untried = Object.keys(files).find((key) => !this.#seenWorking.has(`${key} ${files[key]}`))
+    const untried = Object.keys(files).find((key) => !this.hasWorked(key, files))
     if (untried !== undefined)
       this.finds({ property: 'rollback', call, key: untried, text: `a rollback chooses a release whose ${untried} never worked` })
     if ((number ?? 0) < (due?.release ?? 0))
@@ -128,7 +132,7 @@ export class Judge implements SiteObserver {
 
   /** Compares the end of a call with what others are told at that moment. */
   async callEnded(call: ReleaseCall, end: string): Promise<void> {
-    if (call.isRollback && call.release === undefined && end === 'PRECONDITION') this.#refusedRollback(call)
+    if (call.isRollback && call.release === undefined) this.#refusedRollback(call, end)
     if (call.release === undefined || this.#sim.isProbing || end === 'detached') return
     // A call that gave up waiting has no verdict to compare. `settled` compares the other two.
     if (!this.#sim.hasGivenUp(call)) await this.#compare(call, end)
@@ -176,7 +180,7 @@ export class Judge implements SiteObserver {
   #inherited(call: ReleaseCall): Files {
     const { releases } = this.#sim
     const before = this.#stackAfter(releases[releases.indexOf(call) - 1])
-    return pick(before, Object.keys(before).filter((key) => call.before[key] === before[key] || this.#seenWorking.has(`${key} ${before[key]}`)))
+    return pick(before, Object.keys(before).filter((key) => call.before[key] === before[key] || this.hasWorked(key, before)))
   }
 
   /** A release has worked once all its specs have run together while it was the newest. */
@@ -192,15 +196,16 @@ export class Judge implements SiteObserver {
       return running.length === 1 && running.every((each) => each.state === 'healthy' && labelOf(each) === label)
     }
     const isEdited = sim.interventions.some(({ action, key, wasWritten, atMs }) => action === 'update' && wasWritten && atMs >= call.sinceMs && call.writes.includes(key))
-    const isWorking = !isEdited && Object.keys(files).every(works)
+    // The files of a deploy of one service may name others that do not exist. Their specs have not worked.
+    const isWorking = !isEdited && Object.keys({ ...call.files, ...files }).every((key) => key in files && works(key))
     this.#sinceProvenMs = isWorking ? Math.max(call.sinceMs, Math.min(this.#sinceProvenMs, sim.time.nowMs)) : Number.POSITIVE_INFINITY
     if (call.end === 'succeeded' && call.selection === undefined && isWorking) this.#worked.add(call)
     if (sim.time.nowMs >= this.#sinceProvenMs + provenMs) this.#worked.add(call)
   }
 
-  #refusedRollback(call: ReleaseCall): void {
+  #refusedRollback(call: ReleaseCall, end: string): void {
     const hasTarget = this.#sim.releases.slice(0, -1).some((each) => this.#worked.has(each))
-    if (hasTarget) this.finds({ property: 'rollback', call, text: 'a rollback is refused, although an earlier release worked' })
+    if (hasTarget) this.finds({ property: 'rollback', call, text: `a rollback to a working release is refused with ${end}` })
   }
 
   /** @param end Undefined compares only `follow` and the history. */

@@ -3,7 +3,7 @@
  * what the operator has asked for and has been told. The properties read only that record, the containers and the public API.
  */
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { SkeinError } from '../../../lib/base/errors.js'
+import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { DeployOptions, DeployResult } from '../../../lib/protocol/contract/stacks.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
@@ -32,11 +32,11 @@ export interface ReleaseCall {
   readonly before: Files
   /** The services that it deploys, if not all. */
   readonly selection: readonly string[] | undefined
-  /** The services whose spec it changes. */
+  /** The services whose spec it changes, or whose version has yet to work. */
   writes: readonly string[]
   /** Set once skein has accepted it as a release. */
   release?: number
-  /** The error's code without its prefix, `succeeded`, or `detached`. */
+  /** The error's code without its prefix, `service-stopped`, `succeeded`, or `detached`. */
   end?: string
 }
 
@@ -176,7 +176,8 @@ export class ReleaseSimulation extends Site {
       call.end = end
     })
     await Promise.race([accepted.promise, ended])
-    call.writes = Object.keys(call.files).filter((key) => call.files[key] !== before[key] && (selection?.includes(key) ?? true))
+    const isNew = (key: string): boolean => call.files[key] !== before[key] || !this.checker.hasWorked(key, call.files)
+    call.writes = (selection ?? Object.keys(call.files)).filter(isNew)
     return call
   }
 
@@ -189,7 +190,8 @@ export class ReleaseSimulation extends Site {
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       this.record(`  ${label}: ${error.code}: ${error.message}`)
-      return error.code.replace('ERR_SKEIN_', '')
+      const isStopped = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'service-stopped'
+      return isStopped ? 'service-stopped' : error.code.replace('ERR_SKEIN_', '')
     }
   }
 
