@@ -28,16 +28,19 @@ const paths = ['/', '/admin', '/ADMIN', '/api/users', '/api/assets/app.js']
 
 export class RoutesChecker {
   readonly #sim: PairSimulation
-  readonly #hosts = new Set<string>()
+  readonly #hosts = new Map<string, () => boolean>()
   readonly #followed = new Map<Store, () => void>()
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
   }
 
-  /** Requests the host's URLs while `work` runs. Each version of its services must keep the routes with which it began. */
-  async during(host: string, work: () => Promise<void>): Promise<void> {
-    this.#hosts.add(host)
+  /**
+   * Requests the host's URLs while `work` runs. Each version of its services must keep the routes with which it began.
+   * @param isWanted False once a command has asked to remove the host's services.
+   */
+  async during(host: string, work: () => Promise<void>, isWanted = (): boolean => true): Promise<void> {
+    this.#hosts.set(host, isWanted)
     this.check()
     for (const check of this.#followed.values()) check()
     await work()
@@ -54,10 +57,11 @@ export class RoutesChecker {
   #follow(store: Store): void {
     const last = new Map<string, Outcome | undefined>()
     const check = (): void => {
-      for (const url of [...this.#hosts].flatMap((host) => paths.map((path) => ({ host, path })))) {
+      for (const url of [...this.#hosts.keys()].flatMap((host) => paths.map((path) => ({ host, path })))) {
         const key = url.host + url.path
         const [before, now] = [last.get(key), site.request(url.host, url.path)]
         last.set(key, now)
+        if (now === undefined && !this.#hosts.get(url.host)?.()) continue
         const visit = now && { view: store.view(), url, now, before }
         const fault = visit
           ? (checkSwitch(visit) ?? checkTasks(visit) ?? checkAsset(visit, site, balancer))

@@ -20,7 +20,7 @@ const [migrate, labels] = [`${names.stack}_migrate`, { [stackLabel]: names.stack
 const dependsOn = [{ service: migrate, condition: 'service_completed_successfully' } as const]
 
 async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
-  const [{ operator, cluster, checker }, serial] = [sim, sim.serial()]
+  const [{ operator, cluster, checker }, serial, sinceMs] = [sim, sim.serial(), sim.time.nowMs]
   const [host, old, admin] = [`admin${serial}.test`, `${names.stack}_old${serial}`, `${names.stack}_admin${serial}`]
   const routed = (name: string): ServiceSpec => ({
     ...sideSpec(name, 'v0-good'),
@@ -47,11 +47,14 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
     },
   ]
   let isOver = false
-  const released = checker.routes.during(host, async () => {
+  const deploy = async (): Promise<void> => {
     if ((await release(sim, services, version)) && sim.records.service(old) !== undefined)
       checker.finds({ promise: 'releases', text: `a release succeeds without pruning ${old}` })
     isOver = true
-  })
+  }
+  // No earlier release has the route, so a rollback of the stack removes it.
+  const isWanted = (): boolean => !checker.progress.requestedAfter(sinceMs).some(({ label }) => label === 'stack rollback')
+  const released = checker.routes.during(host, deploy, isWanted)
   await sim.within(10_000, () => isOver || sim.running(migrate).length > 0)
   await Promise.all([released, meanwhile()])
   // An unfinished route move stays listed as a problem.
