@@ -29,7 +29,7 @@ const [planners, rollout] = ['control/orchestrator', 'control/orchestrator/rollo
 /**
  * The expected violations in full: stops (or removes) the last task that works; restarts a start-first slot only on an unproven
  * version; risks a second slot on an unproven version; fails a good version; records a broken version as good; repeats a
- * cancelled migration.
+ * cancelled migration; leaves a slot down that is not on trial.
  */
 const mutants: Readonly<Record<string, Mutant>> = {
   'an unobserved task stands in for one that works': [
@@ -157,6 +157,15 @@ const mutants: Readonly<Record<string, Mutant>> = {
     'deploy hangs,stop',
     2,
     'restarts a start-first',
+  ],
+  'a second deploy forgets which slot has left the good version': [
+    `${rollout}/trial-slots`,
+    'holdsUnprovenVersion',
+    'false',
+    'stop-web',
+    'deploy crashes,deploy hangs,crash',
+    3,
+    'leaves a slot down',
   ],
   'a start repeats a cancelled migration': [
     'model/tasks/job-run',

@@ -62,7 +62,7 @@ export const expectedRejections: readonly ExpectedRejection[] = [
     reason: 'VERSION_CONFLICT/superseded',
     commands: waitingCommands,
     when: 'another command has written another version since it began',
-    applies: (attempt, { checker }) => checker.progress.isOvertaken(attempt),
+    applies: (attempt, { checker }) => checker.progress.overtakerOf(attempt) !== undefined,
   },
   {
     reason: 'UPDATE_PAUSED/canary',

@@ -42,9 +42,9 @@ export class ProgressChecker {
     return this.rollouts.filter((each) => each.sinceMs > sinceMs && each.outcome !== 'refused')
   }
 
-  /** True if another command's write may have come after this command began. A write can wait for a leader, or a migration. */
-  isOvertaken(attempt: Attempt): boolean {
-    return this.requestedAfter(-1).some((each) => each !== attempt && (each.writtenAtMs ?? each.sinceMs) > attempt.sinceMs)
+  /** Another command whose write may have come after this one began. A write can wait for a leader, or for a migration. */
+  overtakerOf(attempt: Attempt): Rollout | undefined {
+    return this.requestedAfter(-1).findLast((each) => each !== attempt && (each.writtenAtMs ?? each.sinceMs) > attempt.sinceMs)
   }
 
   /** Called when a held update is written. It then counts as newer than all acknowledged commands. */
@@ -61,6 +61,9 @@ export class ProgressChecker {
     sim.checker.record()
     const rejection = findRejection(reason, attempt, sim)
     const text = `${label} fails with ${reason}: ${error.message}`
+    // The command that began last is not the newest if another was written after it.
+    const overtaker = reason === 'VERSION_CONFLICT/superseded' && attempt === this.newest && this.overtakerOf(attempt)
+    if (overtaker) this.rollouts.push(...this.rollouts.splice(this.rollouts.indexOf(overtaker), 1))
     if (rejection !== undefined) this.rejections.push(rejection)
     else
       sim.checker.finds({
