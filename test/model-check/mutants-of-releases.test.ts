@@ -21,13 +21,13 @@ const mutants: Readonly<Record<string, Mutant>> = {
     file: 'features/stacks/release-result',
     returns: ['isWritten', "stage === 'written'"],
     search: ['late', 'ctrl-c'],
-    property: 'rollback',
+    property: 'effect',
   },
   'a release that timed out in its migration never succeeds': {
     file: run,
     returns: ['hasWrittenAll', 'run.failure === undefined && !hasUpdatesLeft(run)'],
     search: ['releases', 'timeout'],
-    property: 'rollback',
+    property: 'effect',
   },
   "an operator's routes replace those of the release": {
     file: 'model/stacks/held-spec',

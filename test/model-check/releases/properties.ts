@@ -151,7 +151,9 @@ export class Judge implements SiteObserver {
     if (newest.end !== 'succeeded' && outcomeOf(newest) !== 'under-way') await this.#compare(newest, undefined)
     // A deploy of some services leaves the others to the release before it.
     const whole = sim.releases.findLast(({ selection }) => selection === undefined) as ReleaseCall
-    for (const call of new Set([whole, newest])) await this.expectEffect(call, this.#stackAfter(newest))
+    const calls = sim.releases.slice(sim.releases.indexOf(whole))
+    const wanted: Files = Object.assign({}, ...calls.map(({ files, selection }) => pick(files, selection ?? Object.keys(files))))
+    for (const call of new Set([whole, newest])) await this.expectEffect(call, wanted)
     if (outcomeOf(newest) !== 'succeeded' && Object.values(newest.files).every(isGood))
       this.finds({ property: 'effect', call: newest, text: `a good release is ${outcomeOf(newest)}` })
   }
