@@ -68,13 +68,13 @@ const mutants: Readonly<Record<string, Mutant>> = {
   },
   'the untried version of a stopped service counts as good': {
     file: 'features/stacks/release-result',
-    returns: ['versionsOf', 'services.filter(({ id }) => !view.service(id)?.stopped)'],
+    returns: ['isRestorableNow', 'undefined'],
     search: ['hanging', 'stop web,deploy prune'],
     property: 'rollback',
   },
   'a stop kills an earlier pre-deploy task in silence': {
-    file: 'protocol/store/resources/service/migrations',
-    returns: ['runningPreDeployOf', 'undefined'],
+    file: 'control/manager/api/present/present',
+    returns: ['withWarnings', 'service'],
     search: ['pre-deploy', 'deploy,stop web'],
     property: 'warning',
   },

@@ -8,14 +8,18 @@ import { messageOf } from '../../../lib/base/errors.js'
 import { listOf, UsageError } from '../replay.js'
 import { disturbances } from './disturbances.js'
 import { moments } from './play.js'
+import { properties } from './properties.js'
 import { type Scope, scopes } from './scopes.js'
 import { replay, search } from './search.js'
 
+/** A history that does not end cannot be continued. */
+const ignorable = Object.keys(properties).filter((name) => name !== 'ending')
 const help = `npm run release-check -- [flags]
   --scope A,B       default: all of ${Object.keys(scopes).join(', ')}
   --depth N         the most disturbances after the scope's first deploy, or one less in a wide scope; default: 2
   --only A,B        tries these instead of the scope's disturbances: ${Object.keys(disturbances).join(', ')}
   --at A,B          tries the first at these instead of the scope's moments: ${moments.join(', ')}
+  --ignore A,B      searches past violations of these properties: ${ignorable.join(', ')}
   --replay HISTORY  prints the story of one history, such as 'deploy,ctrl-c,starting,stop web'; needs one scope`
 
 try {
@@ -35,11 +39,12 @@ async function main(): Promise<number> {
   const names = listOf('--scope', flags.scope, Object.keys(scopes)) ?? Object.keys(scopes)
   const [depth, actions] = [Number(flags.depth ?? 2), listOf('--only', flags.only, Object.keys(disturbances))]
   const at = listOf('--at', flags.at, moments)
+  const ignored = listOf('--ignore', flags.ignore, ignorable)
   if (!Number.isInteger(depth) || depth < 0) throw new UsageError(`--depth: expected a whole number, got '${flags.depth}'`)
   const history = listOf('--replay', flags.replay, [...Object.keys(disturbances), ...moments])
   if (history !== undefined) {
     if (names.length !== 1) throw new UsageError('--replay needs one --scope')
-    const { story, violation } = await replay(scopes[names.join()] as Scope, history)
+    const { story, violation } = await replay({ ...(scopes[names.join()] as Scope), ignored }, history)
     console.log([...story, violation ? `VIOLATED ${violation.property}: ${violation.text}` : 'All properties hold.'].join('\n'))
     return Number(violation !== undefined)
   }
@@ -47,7 +52,7 @@ async function main(): Promise<number> {
   for (const name of names) {
     const [scope, began, counts] = [scopes[name] as Scope, process.cpuUsage(), new Map<string, number>()]
     const { histories, repeats, excuses } = await search(
-      { ...scope, actions: actions ?? scope.actions, moments: at ?? scope.moments },
+      { ...scope, ignored, actions: actions ?? scope.actions, moments: at ?? scope.moments },
       {
         depth,
         onViolation(history, { property, text }) {
@@ -70,7 +75,7 @@ async function main(): Promise<number> {
 function readFlags() {
   const text = { type: 'string' } as const
   try {
-    return parseArgs({ options: { scope: text, depth: text, only: text, at: text, replay: text, help: { type: 'boolean' } } }).values
+    return parseArgs({ options: { scope: text, depth: text, only: text, at: text, ignore: text, replay: text, help: { type: 'boolean' } } }).values
   } catch (error) {
     throw new UsageError(messageOf(error))
   }

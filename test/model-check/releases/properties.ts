@@ -68,6 +68,7 @@ export class Judge implements SiteObserver {
   }
 
   finds(violation: Violation): void {
+    if (this.#sim.variant.ignored?.includes(violation.property)) return
     const exception = exceptions.find(({ property, covers }) => property === violation.property && covers(violation, this.#sim))
     if (exception === undefined) this.violated.resolve(violation)
     else this.excuses.add(exception.name)

@@ -19,6 +19,8 @@ export interface Variant {
   readonly migration?: 'endless' | 'pre-deploy'
   /** The first release also has `seed`, which runs once and overwrites the data. */
   readonly hasSeed?: true
+  /** The properties that are not judged. */
+  readonly ignored?: readonly string[] | undefined
 }
 
 export const [stack, host, passwords] = ['shop', 'shop.test', 'users']

@@ -50,7 +50,8 @@ export interface Intervention {
   readonly warnings: string[]
 }
 
-export const ms = { start: 2_000, migration: 5_000, slowRetry: 75_000 }
+/** A slow retry outlasts the progress deadline, which allows for the health checks. */
+export const ms = { start: 2_000, migration: 5_000, slowRetry: 150_000 }
 
 export class ReleaseSimulation extends Site {
   readonly variant: Variant
