@@ -53,7 +53,7 @@ const coveredInCi = [
   'cluster/roles-kill', // cluster/roles
   'control/dispatcher/leader-change', // cluster/leader-change
   'overlay/gossip/large', // overlay/gossip/comparison
-  'cluster/services/deployments', // cluster/founding and cluster/in-memory
+  'cluster/services/deployments', // cluster/founding
   'drill/simulated/seeds-1', // drill/simulated and pairs/played
   'system/engine/docker-stack', // system/engine/docker-tools and system/engine/compose
   'system/chaos', // cluster/kill-all and cluster/leader-change
@@ -66,6 +66,9 @@ const coveredInCi = [
   'overlay/swim/targets', // overlay/swim/field-decisions
   'overlay/gossip/field-bugs', // overlay/gossip/gossip and overlay/gossip/comparison
   'overlay/swim/field-lifetimes', // overlay/swim/field-decisions
+  'virtual/backup-schedule', // features/backup/off-site/runs and cluster/off-site/commands
+  'lab/grader/stage', // lab/grader/course and frontends/cli/lab-check
+  'cluster/in-memory', // cluster/roles and virtual/managers
 ]
 
 /** The suites that name their files. */

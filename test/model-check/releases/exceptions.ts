@@ -24,7 +24,8 @@ export const exceptions: readonly Rule[] = [
       name: 'the migration has failed',
       why: 'The new versions need its schema, and the old ones need the services that the release would prune.',
       property,
-      covers: (violation, sim) => !violation.call?.isRollback && since(violation, sim).some(({ action }) => action === 'fail'),
+      // A rollback fails with its migration, but must still restore the services.
+      covers: (violation, sim) => property === 'effect' && since(violation, sim).some(({ action }) => action === 'fail'),
     },
     {
       name: 'the operator has stopped a service that the release writes',

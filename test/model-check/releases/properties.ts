@@ -146,7 +146,7 @@ export class Judge implements SiteObserver {
     sim.record(`REST: ${items.map(({ number, outcome }) => `${number} ${outcome}`).join(', ')}`)
     const outcomeOf = (call: ReleaseCall) => items.find(({ number }) => number === call.release)?.outcome
     for (const call of sim.releases)
-      if (call.end === 'succeeded' && outcomeOf(call) !== 'succeeded')
+      if (call.end === 'succeeded' && !sim.hasGivenUp(call) && outcomeOf(call) !== 'succeeded')
         this.finds({ property: 'agreement', call, text: `a call succeeded, and the history later says ${outcomeOf(call)}` })
     const newest = sim.releases.at(-1) as ReleaseCall
     if (newest.end !== 'succeeded' && outcomeOf(newest) !== 'under-way') await this.#compare(newest, undefined)

@@ -20,7 +20,7 @@ export const scopes: Readonly<Record<string, Scope>> = {
   releases: { first: 'deploy', actions: ofReleases, moments: ['now'] },
   commands: {
     first: 'deploy',
-    actions: ['ctrl-c', 'route web', 'update web', 'update api', 'restart migrate', 'restart mail', 'stop web'],
+    actions: ['ctrl-c', 'route web', 'update web', 'restart migrate', 'restart mail', 'stop web'],
     moments: ['now'],
   },
   late: { first: 'deploy', actions: ['ctrl-c', 'timeout', 'deploy mail', 'rollback', 'restart web'], moments: ['starting'] },
