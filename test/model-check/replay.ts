@@ -59,7 +59,11 @@ function describe(s: State): string {
 }
 
 /** Reads a flag whose value is a list of known names. */
-export function listOf<Name extends string>(flag: string, input: string | undefined, known: readonly Name[]): readonly Name[] | undefined {
+export function listOf<Name extends string>(
+  flag: string,
+  input: string | undefined,
+  known: readonly Name[],
+): readonly Name[] | undefined {
   return input?.split(',').map((text) => {
     const name = known.find((each) => each === text.trim())
     if (name === undefined) throw new UsageError(`${flag}: expected some of ${known.join(', ')}, got '${text.trim()}'`)

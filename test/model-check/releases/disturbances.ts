@@ -1,6 +1,7 @@
 /** The commands and faults ("disturbances") of the release search. Each resolves once skein has accepted or refused it. */
-import type { Call } from '../../../lib/protocol/contract/call.js'
+
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import type { Call } from '../../../lib/protocol/contract/call.js'
 import { type Files, host, nameOf } from './shop.js'
 import type { Intervention, ReleaseSimulation } from './simulation.js'
 
@@ -49,10 +50,16 @@ export const disturbances: Readonly<Record<string, Disturbance>> = {
       await sim.within(30_000, () => sim.leader !== undefined)
     },
   },
-  'route web': update('web', (spec) => ({ ...spec, routes: [...(spec.routes ?? []), { host: `www${spec.routes?.length}.${host}` }] })),
+  'route web': update('web', (spec) => ({
+    ...spec,
+    routes: [...(spec.routes ?? []), { host: `www${spec.routes?.length}.${host}` }],
+  })),
   ...Object.fromEntries(
     ['migrate', 'api', 'web', 'admin', 'old', 'mail'].flatMap((key) => [
-      [`update ${key}`, update(key, (spec) => ({ ...spec, task: { ...spec.task, env: { EDIT: `${spec.task.env?.EDIT ?? ''}+` } } }))],
+      [
+        `update ${key}`,
+        update(key, (spec) => ({ ...spec, task: { ...spec.task, env: { EDIT: `${spec.task.env?.EDIT ?? ''}+` } } })),
+      ],
       [`restart ${key}`, command('restart', key, ({ cluster }, call) => cluster.services.restart(nameOf(key), call))],
       [`stop ${key}`, command('stop', key, ({ cluster }, call) => cluster.services.stop(nameOf(key), call))],
     ]),

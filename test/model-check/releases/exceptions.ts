@@ -14,7 +14,7 @@ export const exceptions: readonly Rule[] = [
       name: 'the operator has stopped the service',
       why: 'It must not run until somebody starts it.',
       property,
-      covers: ({ key, text }, sim) => 
+      covers: ({ key, text }, sim) =>
         // The final probe starts all services.
         (property === 'serving' || (!sim.isProbing && text.endsWith('does not run'))) && isStopped(sim, key),
     }),
@@ -31,7 +31,9 @@ export const exceptions: readonly Rule[] = [
       name: 'the operator has stopped a service that the release writes',
       why: 'That countermands the release, whose version of the service can no longer be tried.',
       property,
-      covers: (violation, sim) => !sim.isProbing && since(violation, sim).some(({ action, key }) => action === 'stop' && violation.call?.writes.includes(key)),
+      covers: (violation, sim) =>
+        !sim.isProbing &&
+        since(violation, sim).some(({ action, key }) => action === 'stop' && violation.call?.writes.includes(key)),
     },
     {
       name: 'the operator has stopped a dependency',
@@ -54,8 +56,7 @@ export const exceptions: readonly Rule[] = [
       name: 'the call gave up before the prune',
       why: 'A removal cannot be undone, so it does not happen once its caller has stopped watching.',
       property,
-      covers: ({ call, text }, sim) =>
-        text.endsWith('not pruned') && call !== undefined && sim.hasGivenUp(call),
+      covers: ({ call, text }, sim) => text.endsWith('not pruned') && call !== undefined && sim.hasGivenUp(call),
     },
   ]),
   {

@@ -65,7 +65,9 @@ async function main(): Promise<number> {
     )
     const [{ user, system }, violations] = [process.cpuUsage(began), [...counts.values()].reduce((a, b) => a + b, 0)]
     const seconds = ((user + system) / 1e6).toFixed(1)
-    console.log(`${name}, depth ${scope.isWide ? Math.max(0, depth - 1) : depth}: ${histories} histories, ${repeats} repeats, ${violations} violations, ${seconds} s of CPU time`)
+    console.log(
+      `${name}, depth ${scope.isWide ? Math.max(0, depth - 1) : depth}: ${histories} histories, ${repeats} repeats, ${violations} violations, ${seconds} s of CPU time`,
+    )
     for (const [message, count] of counts) console.log(`${String(count).padStart(6)}  ${message}`)
     for (const [excuse, count] of excuses) console.log(`${String(count).padStart(6)}  excused: ${excuse}`)
   }
@@ -75,7 +77,9 @@ async function main(): Promise<number> {
 function readFlags() {
   const text = { type: 'string' } as const
   try {
-    return parseArgs({ options: { scope: text, depth: text, only: text, at: text, ignore: text, replay: text, help: { type: 'boolean' } } }).values
+    return parseArgs({
+      options: { scope: text, depth: text, only: text, at: text, ignore: text, replay: text, help: { type: 'boolean' } },
+    }).values
   } catch (error) {
     throw new UsageError(messageOf(error))
   }

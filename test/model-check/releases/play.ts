@@ -122,7 +122,8 @@ async function settle(sim: ReleaseSimulation, openings: Opening[], until?: strin
 
 async function hasSettled(sim: ReleaseSimulation, changedAtMs: number): Promise<boolean> {
   const idleMs = sim.time.nowMs - changedAtMs
-  if (sim.containers().some(({ state, program }) => state === 'starting' && sim.troubles.get(program.version) !== 'fails')) return false
+  if (sim.containers().some(({ state, program }) => state === 'starting' && sim.troubles.get(program.version) !== 'fails'))
+    return false
   // A migration that fails without end never becomes quiet.
   const isLooping = sim.variant.migration === 'endless' && [...sim.troubles.values()].includes('fails')
   if (idleMs < quietMs && !isLooping) return false
@@ -135,8 +136,14 @@ async function hasSettled(sim: ReleaseSimulation, changedAtMs: number): Promise<
 function stateOf(sim: ReleaseSimulation): string {
   const services = [...(sim.leader?.peer?.manager.store.view().services() ?? [])]
   return JSON.stringify([
-    services.map(({ spec, specVersion, stopped, rollout }) => [spec, specVersion, stopped !== undefined, rollout?.phase]).map((each) => JSON.stringify(each)).sort(),
-    sim.containers().flatMap(({ program, state }) => (state === 'exited' ? [] : `${program.name} ${program.version} ${state}`)).sort(),
+    services
+      .map(({ spec, specVersion, stopped, rollout }) => [spec, specVersion, stopped !== undefined, rollout?.phase])
+      .map((each) => JSON.stringify(each))
+      .sort(),
+    sim
+      .containers()
+      .flatMap(({ program, state }) => (state === 'exited' ? [] : `${program.name} ${program.version} ${state}`))
+      .sort(),
     sim.releases.map(({ label, end }) => [label, end]),
     [sim.files, [...sim.schemas], [...sim.troubles], sim.checker.crashes, sim.elections],
   ])

@@ -166,7 +166,12 @@ export class Judge implements SiteObserver {
     for (const key of call.selection ?? Object.keys(call.files)) {
       const versions = sim.running(key).map(({ program }) => program.version)
       if (key !== 'migrate' && key !== 'seed' && versions.join() !== files[key])
-        this.finds({ property, call, key, text: `after a good release, ${key} ${versions.length > 0 ? 'runs another version' : 'does not run'}` })
+        this.finds({
+          property,
+          call,
+          key,
+          text: `after a good release, ${key} ${versions.length > 0 ? 'runs another version' : 'does not run'}`,
+        })
     }
     for (const key of Object.keys(await sim.deployed()))
       if (call.prunes && !(key in call.files) && !key.endsWith('pre-deploy'))
@@ -183,7 +188,10 @@ export class Judge implements SiteObserver {
   #inherited(call: ReleaseCall): Files {
     const { releases } = this.#sim
     const before = this.#stackAfter(releases[releases.indexOf(call) - 1])
-    return pick(before, Object.keys(before).filter((key) => call.before[key] === before[key] || this.hasWorked(key, before)))
+    return pick(
+      before,
+      Object.keys(before).filter((key) => call.before[key] === before[key] || this.hasWorked(key, before)),
+    )
   }
 
   /** A release has worked once all its specs have run together while it was the newest. */
@@ -198,10 +206,15 @@ export class Judge implements SiteObserver {
       if (!call.writes.includes(key)) return this.#proven.has(label)
       return running.length === 1 && running.every((each) => each.state === 'healthy' && labelOf(each) === label)
     }
-    const isEdited = sim.interventions.some(({ action, key, wasWritten, atMs }) => action === 'update' && wasWritten && atMs >= call.sinceMs && call.writes.includes(key))
+    const isEdited = sim.interventions.some(
+      ({ action, key, wasWritten, atMs }) =>
+        action === 'update' && wasWritten && atMs >= call.sinceMs && call.writes.includes(key),
+    )
     // The files of a deploy of one service may name others that do not exist. Their specs have not worked.
     const isWorking = !isEdited && Object.keys({ ...call.files, ...files }).every((key) => key in files && works(key))
-    this.#sinceProvenMs = isWorking ? Math.max(call.sinceMs, Math.min(this.#sinceProvenMs, sim.time.nowMs)) : Number.POSITIVE_INFINITY
+    this.#sinceProvenMs = isWorking
+      ? Math.max(call.sinceMs, Math.min(this.#sinceProvenMs, sim.time.nowMs))
+      : Number.POSITIVE_INFINITY
     if (call.end === 'succeeded' && call.selection === undefined && isWorking) this.#worked.add(call)
     if (sim.time.nowMs >= this.#sinceProvenMs + provenMs) this.#worked.add(call)
   }
@@ -230,7 +243,11 @@ export class Judge implements SiteObserver {
     if (['api', 'web', 'admin'].includes(name) && isGood(version) && Math.max(0, ...sim.schemas) < schemaOf(version))
       if (name !== 'api' || sim.variant.migration !== 'pre-deploy')
         this.finds({ property: 'migration', key: name, text: `${name} starts before its migration has succeeded` })
-    if (name === 'seed' && this.#seenWorking.has(labelOf(container)) && !sim.releases.at(-1)?.warnings.some((text) => text.includes(name)))
+    if (
+      name === 'seed' &&
+      this.#seenWorking.has(labelOf(container)) &&
+      !sim.releases.at(-1)?.warnings.some((text) => text.includes(name))
+    )
       this.finds({ property: 'warning', key: name, text: 'seed runs again without a warning' })
     if (name === 'seed' || name === 'migrate')
       void container.exit.promise.then((code) => code === 0 && this.#seenWorking.add(labelOf(container)))
@@ -263,7 +280,9 @@ export class Judge implements SiteObserver {
     const site = new ServedSite(store, () => {
       for (const path of paths) {
         const { rules = [], deliveries = [] } = site.request(host, path) ?? {}
-        const reached = this.#sim.containers().filter((each) => isRunning(each) && deliveries.some(({ task }) => task.id === each.task))
+        const reached = this.#sim
+          .containers()
+          .filter((each) => isRunning(each) && deliveries.some(({ task }) => task.id === each.task))
         for (const { program } of rules.includes('basicAuth') ? [] : reached)
           if (needsLogin(program.version, path))
             this.finds({ property: 'login', key: program.name, text: `${program.name} serves ${path} without its login` })

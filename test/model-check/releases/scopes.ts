@@ -16,7 +16,12 @@ export interface Scope extends Variant {
 const ofReleases = ['deploy', 'deploy mail', 'rollback', 'ctrl-c', 'timeout', 'fail migration', 'retry migration', 'elect']
 
 export const scopes: Readonly<Record<string, Scope>> = {
-  everything: { first: 'deploy', actions: [...ofReleases, ...serviceCommands], moments: ['now', 'migrated', 'starting'], isWide: true },
+  everything: {
+    first: 'deploy',
+    actions: [...ofReleases, ...serviceCommands],
+    moments: ['now', 'migrated', 'starting'],
+    isWide: true,
+  },
   releases: { first: 'deploy', actions: ofReleases, moments: ['now'] },
   commands: {
     first: 'deploy',
