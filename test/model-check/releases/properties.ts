@@ -2,6 +2,7 @@
  * What a user expects of releases. The judge sees the operator's commands, the containers, the proxies' routing and the public API,
  * and nothing of how a release is planned or run. `exceptions` lists every excuse.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../lib/base/errors.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
@@ -126,7 +127,8 @@ export class Judge implements SiteObserver {
     const untried = Object.keys(files).find((key) => !this.hasWorked(key, files))
     if (untried !== undefined)
       this.finds({ property: 'rollback', call, key: untried, text: `a rollback chooses a release whose ${untried} never worked` })
-    if ((number ?? 0) < (due?.release ?? 0))
+    // An older release with the same specs is as good.
+    if ((number ?? 0) < (due?.release ?? 0) && !isDeepStrictEqual(files, this.#stackAfter(due)))
       this.finds({ property: 'rollback', call, text: 'a rollback skips a release whose specs all worked' })
     return files
   }

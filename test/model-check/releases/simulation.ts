@@ -32,7 +32,7 @@ export interface ReleaseCall {
   readonly before: Files
   /** The services that it deploys, if not all. */
   readonly selection: readonly string[] | undefined
-  /** The services whose spec it changes, or whose version has yet to work. */
+  /** The services whose spec it changes, or that it takes over unfinished. */
   writes: readonly string[]
   /** Set once skein has accepted it as a release. */
   release?: number
@@ -146,6 +146,7 @@ export class ReleaseSimulation extends Site {
   /** Deploys the files, or rolls back without them. Resolves once skein has accepted or refused that. */
   async release(label: string, files: Files | undefined, options: DeployOptions = {}): Promise<ReleaseCall> {
     const [{ stacks }, accepted, before] = [this.cluster, deferred<void>(), await this.deployed()]
+    const unfinished = this.openCall?.writes ?? []
     const { services: selection, prune: prunes = files === undefined } = options
     const call: ReleaseCall = {
       ...{ label, sinceMs: this.time.nowMs, stop: new AbortController(), warnings: [], writes: [], selection, prunes },
@@ -177,7 +178,8 @@ export class ReleaseSimulation extends Site {
       call.end = end
     })
     await Promise.race([accepted.promise, ended])
-    const isNew = (key: string): boolean => call.files[key] !== before[key] || !this.checker.hasWorked(key, call.files)
+    const isNew = (key: string): boolean =>
+      call.files[key] !== before[key] || unfinished.includes(key) || !this.checker.hasWorked(key, call.files)
     call.writes = (selection ?? Object.keys(call.files)).filter(isNew)
     return call
   }
