@@ -9,11 +9,11 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { mutantArguments } from '../support/mutant.js'
+import { type Mutation, mutantArguments } from '../support/mutant.js'
 
 /**
  * The file below `lib/`, the function and the expression that it returns instead; then the search's `--scope`, `--only` and
- * `--depth`, and the start of the expected violation.
+ * `--depth`, and the start of the expected violation. `secondGuard` disables another function that prevents the same failure.
  */
 type Mutant = readonly [
   file: string,
@@ -23,6 +23,7 @@ type Mutant = readonly [
   only: string,
   depth: number,
   violation: string,
+  secondGuard?: Mutation,
 ]
 
 const [planners, rollout] = ['control/orchestrator', 'control/orchestrator/rollout']
@@ -162,10 +163,11 @@ const mutants: Readonly<Record<string, Mutant>> = {
     `${rollout}/trial-slots`,
     'holdsUnprovenVersion',
     'false',
-    'stop-web',
+    'spread',
     'deploy crashes,deploy hangs,crash',
     3,
     'leaves a slot down',
+    { file: `${rollout}/next-version`, returns: ['hasData', 'true'] },
   ],
   'a start repeats a cancelled migration': [
     'model/tasks/job-run',
@@ -181,10 +183,10 @@ const mutants: Readonly<Record<string, Mutant>> = {
 const main = fileURLToPath(new URL('main.js', import.meta.url))
 t.setTimeout(890_000)
 
-for (const [bug, [file, name, expression, scope, only, depth, violation]] of Object.entries(mutants))
+for (const [bug, [file, name, expression, scope, only, depth, violation, secondGuard]] of Object.entries(mutants))
   t.test(`the search fails if ${bug}`, { timeout: 300_000 }, async (t) => {
     const flags = ['--scope', scope, '--only', only, '--depth', String(depth)]
-    const mutation = mutantArguments({ file, returns: [name, expression] })
+    const mutation = [...mutantArguments({ file, returns: [name, expression] }), ...(secondGuard ? mutantArguments(secondGuard) : [])]
     const { stdout, stderr } = spawnSync(process.execPath, [...mutation, main, ...flags], { encoding: 'utf8' })
     t.match(stdout + stderr, new RegExp(`VIOLATED (${violation})`))
   })

@@ -307,10 +307,12 @@ export class SlotSummary implements PolicyCounts {
     if (this.#rollout === undefined) return true
     if (this.waitsUntil(placedAfterReturnMs(view, slot.tasks))) return false
     if (lacksNode(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
-    // Another slot's successor may have taken the capacity of a crashed task, and then lost the node that it would have freed.
-    const last = lastPlaced(slot.tasks)
-    if (last === undefined || last.specVersion >= this.#rollout.specVersion || !endedByItself(last)) return false
-    return [...sharesOf(view.taskCounts(last.service))].some((share) => nodeIsLost(view, share))
+    // Another slot's successor may have taken the capacity of an ended task, and then lost the node that it would have freed.
+    const [last, { specVersion }] = [lastPlaced(slot.tasks), this.#rollout]
+    if (last === undefined || last.specVersion >= specVersion) return false
+    const shares = [...sharesOf(view.taskCounts(last.service))]
+    const isTaken = endedByItself(last) || shares.some((share) => share.node === last.node && share.specVersion >= specVersion)
+    return isTaken && shares.some((share) => nodeIsLost(view, share))
   }
 
   isUnplaced(task: Task): boolean {

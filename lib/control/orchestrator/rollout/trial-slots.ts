@@ -115,11 +115,10 @@ function holdsUnprovenVersion({ view, service, ranking }: RolloutContext, tasks:
   return holder?.node !== undefined && !ranking.isGood(holder.specVersion) && ranking.uncertaintyOf(holder) === undefined
 }
 
-/** True if a start-first successor waits for the scheduler. It starts as soon as it has a node. */
-function isAboutToTry({ service, nowMs }: RolloutContext, tasks: readonly Task[]): boolean {
+/** True if a start-first successor waits for the scheduler, or for the capacity of its predecessor. */
+function isAboutToTry({ service }: RolloutContext, tasks: readonly Task[]): boolean {
   const last = tasks.findLast(isMeantToRun)
-  const isNew = last?.specVersion === service.specVersion && nowMs < last.createdAtMs + placementMs
-  return isNew && last.desired === 'running' && tasks.some(isServing)
+  return last?.specVersion === service.specVersion && last.desired === 'running' && tasks.some(isServing)
 }
 
 function isDownOnOldVersion(view: StoreView, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
