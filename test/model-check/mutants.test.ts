@@ -186,7 +186,10 @@ t.setTimeout(890_000)
 for (const [bug, [file, name, expression, scope, only, depth, violation, secondGuard]] of Object.entries(mutants))
   t.test(`the search fails if ${bug}`, { timeout: 300_000 }, async (t) => {
     const flags = ['--scope', scope, '--only', only, '--depth', String(depth)]
-    const mutation = [...mutantArguments({ file, returns: [name, expression] }), ...(secondGuard ? mutantArguments(secondGuard) : [])]
+    const mutation = [
+      ...mutantArguments({ file, returns: [name, expression] }),
+      ...(secondGuard ? mutantArguments(secondGuard) : []),
+    ]
     const { stdout, stderr } = spawnSync(process.execPath, [...mutation, main, ...flags], { encoding: 'utf8' })
     t.match(stdout + stderr, new RegExp(`VIOLATED (${violation})`))
   })

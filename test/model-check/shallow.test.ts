@@ -27,6 +27,8 @@ const onceFailed = [
   ['lone', 'deploy good,drain n1,lose n1,2'],
   ['full', 'deploy good,crash 2.1,away n1'],
   ['full', 'deploy good,crash 2.1,lose n1'],
+  ['full', 'deploy good,away n2,4,lose n1'],
+  ['full', 'deploy hangs,crash 2.1,3,crash 1.1'],
 ] as const
 
 for (const name of Object.keys(scopes)) testScope(name, 2)
