@@ -30,7 +30,9 @@ const exceptions: Readonly<Record<string, (s: State, tasks: readonly Task[]) => 
  * whose host is lost. That slot keeps its pending task of the new version, which starts when the host returns.
  */
 function meetsKnownBug(s: State, tasks: readonly Task[]): boolean {
-  const hasReturned = tasks.some(({ node }) => s.environment.history.includes(`back ${node}`))
+  const hasReturned = [...s.tables.nodes()].some(
+    ({ id, name }) => s.environment.history.includes(`back ${name}`) && tasks.some(({ node }) => node === id),
+  )
   return hasReturned && isOnTrial(s) && s.service.spec.task.resources !== undefined
 }
 
