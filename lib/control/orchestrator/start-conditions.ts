@@ -102,13 +102,13 @@ export function pendingMigrationsOf(view: StoreView, service: Service): readonly
 
 /**
  * A dependency that a release leaves unchanged keeps running during the migration, so it says nothing about the schema. A version
- * therefore also waits for the migration of its own release, and for an earlier one that still runs.
+ * therefore also waits for the migration of its own release or a later one, and for an earlier one that still runs.
  */
 function indirectMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
   const own = service.hasPassed || isReverted(service) ? undefined : releaseWriting(view, service)
   if (own === undefined) return []
   return pendingMigrationsOf(view, service).filter(
-    ({ release, hasFailed }) => release === own || (release.stack === own.stack && release.number < own.number && !hasFailed),
+    ({ release, hasFailed }) => release.stack === own.stack && (release.number >= own.number || !hasFailed),
   )
 }
 
