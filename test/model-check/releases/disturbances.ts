@@ -18,17 +18,20 @@ export const disturbances: Readonly<Record<string, Disturbance>> = {
   /** A new migration and a new `web`. `/admin` moves to `admin`, and `old` is pruned. */
   deploy: {
     happen(sim) {
-      const admin = sim.variant.migration === 'pre-deploy' ? {} : { admin: sim.files.admin ?? nextVersion(sim) }
+      const admin = sim.variant.migration === 'pre-deploy' ? {} : { admin: sim.workingCopy.admin ?? nextVersion(sim) }
       return sim.release('deploy', edit(sim, { ...pruned(migrated(sim)), ...admin }), { prune: true })
     },
   },
   /** A new migration and a new `web`, without a wait. */
   'deploy detached': { happen: (sim) => sim.release('deploy detached', edit(sim, migrated(sim)), { wait: false }) },
-  'deploy hangs': { happen: (sim) => sim.release('deploy hangs', edit(sim, { ...sim.files, web: `${nextVersion(sim)}-hangs` })) },
+  'deploy hangs': {
+    happen: (sim) => sim.release('deploy hangs', edit(sim, { ...sim.workingCopy, web: `${nextVersion(sim)}-hangs` })),
+  },
   /** Only drops `old`. */
-  'deploy prune': { happen: (sim) => sim.release('deploy prune', edit(sim, pruned(sim.files)), { prune: true }) },
+  'deploy prune': { happen: (sim) => sim.release('deploy prune', edit(sim, pruned(sim.workingCopy)), { prune: true }) },
   'deploy mail': {
-    happen: (sim) => sim.release('deploy mail', edit(sim, { ...sim.files, mail: nextVersion(sim) }), { services: ['mail'] }),
+    happen: (sim) =>
+      sim.release('deploy mail', edit(sim, { ...sim.workingCopy, mail: nextVersion(sim) }), { services: ['mail'] }),
   },
   rollback: { happen: (sim) => sim.release('rollback', undefined) },
   'ctrl-c': { isPossible: hasOpenCall, happen: (sim) => giveUp(sim, () => sim.openCall?.stop.abort()) },
@@ -74,12 +77,12 @@ export function nextVersion({ calls }: ReleaseSimulation): string {
 }
 
 function edit(sim: ReleaseSimulation, files: Files): Files {
-  sim.files = files
+  sim.workingCopy = files
   return files
 }
 
 function migrated(sim: ReleaseSimulation): Files {
-  return { ...sim.files, ...(sim.files.migrate && { migrate: nextVersion(sim) }), web: nextVersion(sim) }
+  return { ...sim.workingCopy, ...(sim.workingCopy.migrate && { migrate: nextVersion(sim) }), web: nextVersion(sim) }
 }
 
 function pruned({ old: _old, seed: _seed, ...files }: Files): Files {

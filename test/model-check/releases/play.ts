@@ -79,7 +79,7 @@ async function setUp(sim: ReleaseSimulation, count: number): Promise<void> {
   sim.time.clock.every(250, () => sim.checker.sample())
   const data = `user:{SHA}${createHash('sha1').update('password').digest('base64')}\n`
   await sim.cluster.secrets.create({ name: passwords, data })
-  const first = await sim.release('deploy', sim.files)
+  const first = await sim.release('deploy', sim.workingCopy)
   await sim.within(60_000, () => first.end !== undefined)
   await sim.sleep(2_000)
 }
@@ -145,7 +145,7 @@ function stateOf(sim: ReleaseSimulation): string {
       .flatMap(({ program, state }) => (state === 'exited' ? [] : `${program.name} ${program.version} ${state}`))
       .sort(),
     sim.releases.map(({ label, end }) => [label, end]),
-    [sim.files, [...sim.schemas], [...sim.troubles], sim.checker.crashes, sim.elections],
+    [sim.workingCopy, [...sim.schemas], [...sim.troubles], sim.checker.crashes, sim.elections],
   ])
 }
 
@@ -154,7 +154,9 @@ async function probe(sim: ReleaseSimulation): Promise<void> {
   const [version, deployed] = [nextVersion(sim), await sim.deployed()]
   sim.isProbing = true
   sim.troubles.clear()
-  const files = Object.fromEntries(Object.keys(sim.files).flatMap((key) => (key in deployed ? [[key, deployed[key] ?? '']] : [])))
+  const files = Object.fromEntries(
+    Object.keys(sim.workingCopy).flatMap((key) => (key in deployed ? [[key, deployed[key] ?? '']] : [])),
+  )
   const broken = await sim.release('deploy a broken mail', { ...files, mail: `${version}-crashes` }, { start: true, wait: false })
   await sim.within(60_000, () => broken.end !== undefined)
   const rollback = await sim.release('rollback', undefined, { start: true })

@@ -59,8 +59,8 @@ export class ReleaseSimulation extends Site {
   readonly checker: Judge = new Judge(this)
   readonly calls: ReleaseCall[] = []
   readonly interventions: Intervention[] = []
-  /** The operator's working copy. */
-  files: Files
+  /** The operator's stack file. */
+  workingCopy: Files
   /** The schemas whose migration has succeeded. */
   readonly schemas = new Set<number>()
   /** What the next runs of a migration do, by its version. */
@@ -73,7 +73,7 @@ export class ReleaseSimulation extends Site {
   constructor(variant: Variant, tickMs: number) {
     super(1, { engines: 0.05, tickMs })
     this.variant = variant
-    this.files = firstFiles(variant)
+    this.workingCopy = firstFiles(variant)
   }
 
   /** `settings` is empty unless an operator has updated the service. */
