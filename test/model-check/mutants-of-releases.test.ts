@@ -54,8 +54,8 @@ const mutants: Readonly<Record<string, Mutant>> = {
     property: 'effect',
   },
   'a restart of an unchanged service supersedes the release': {
-    file: run,
-    returns: ['isBystander', 'false'],
+    file: 'control/client/follow/service-observation',
+    returns: ['isDoneInRelease', 'false'],
     secondGuard: { file: 'model/tasks/rollout', returns: ['requestedVersionOf', 'arguments[0]?.specVersion ?? 0'] },
     search: ['commands', 'restart mail'],
     property: 'effect',
