@@ -106,7 +106,7 @@ export function pendingMigrationsOf(view: StoreView, service: Service): readonly
  */
 function indirectMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
   const own = service.hasPassed || isReverted(service) ? undefined : releaseWriting(view, service)
-  if (own === undefined) return []
+  if (own === undefined || own.outcome === 'succeeded') return []
   return pendingMigrationsOf(view, service).filter(
     ({ release, hasFailed }) => release.stack === own.stack && (release.number >= own.number || !hasFailed),
   )

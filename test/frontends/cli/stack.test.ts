@@ -148,9 +148,9 @@ t.test('all services are awaited together within the remaining time, and removed
     [
       [
         {
-          0: { type: 'converged', service: 'id-shop_new', specVersion: 1 },
-          1: { type: 'converged', service: 'id-shop_changed', specVersion: 1 },
-          2: { type: 'converged', service: 'id-shop_same', specVersion: 1 },
+          0: { type: 'converged', service: 'id-shop_new', specVersion: 1, inRelease: 'awaited' },
+          1: { type: 'converged', service: 'id-shop_changed', specVersion: 1, inRelease: 'awaited' },
+          2: { type: 'converged', service: 'id-shop_same', specVersion: 1, inRelease: 'bystander' },
           signal: undefined,
         },
         { timeoutMs: 30_000, signal: undefined },
