@@ -20,11 +20,16 @@ interface ContainerEvent {
  * delays the replacement of a container after `docker stop`.
  */
 const restartWithinMs = 3_000
+/**
+ * How long a `stop` event may lag behind `die`. The engine sends it as soon as it has reported the exit, so it is usually there
+ * already. The wait delays the report of an exit. It is longer for the code 0, where a missed `stop` is a false success.
+ */
+const [stopAfterSuccessMs, stopAfterFailureMs] = [250, 50]
 
 /**
  * Resolves at once if the container was killed, and with undefined if it has exited by itself. Otherwise it gives a restart time
  * to start the container again, so inspect that afterwards. Never rejects.
- * @param onWait Called when that wait begins.
+ * @param onWait Called when that wait begins, possibly more than once.
  */
 export async function awaitOutsideStart(
   engine: Engine,
@@ -37,20 +42,31 @@ export async function awaitOutsideStart(
   const signal = anySignal([stopping, over.signal])
   const filters = JSON.stringify({ container: [Id], event: ['kill', 'die', 'stop', 'start'] })
   let action: OutsideAction | undefined
+  let [hasStart, hasEnded] = [false, false]
+  let stopTimer: NodeJS.Timeout | undefined
   try {
     const query = { since: (Date.parse(State.StartedAt) / 1000).toFixed(3), filters }
     const input = addAbortSignal(signal, await engine.stream('GET', '/events', { query, signal }))
     for await (const { Action, Actor } of eventsIn(input)) {
+      if (Action === 'start' && hasEnded) break
+      hasStart ||= Action === 'start'
+      hasEnded ||= Action === 'die' || Action === 'stop'
       if (Action === 'kill') action ??= Actor?.Attributes?.signal === '9' ? 'killed' : 'signalled'
-      const mayRestart = action === 'signalled' || action === 'stopped'
-      if (Action === 'stop' && mayRestart) action = 'stopped'
-      if (Action === 'die' && mayRestart) onWait()
-      if (Action === (mayRestart ? 'start' : 'die')) break
+      if (Action === 'stop') action = 'stopped'
+      if (hasEnded && (action === 'signalled' || action === 'stopped')) {
+        clearTimeout(stopTimer)
+        onWait()
+      } else if (Action === 'die') {
+        // Without the run's `start`, the engine may have forgotten a `kill` too. Only the `stop` that follows can tell.
+        if (hasStart) break
+        stopTimer = setTimeout(() => over.abort(), State.ExitCode === 0 ? stopAfterSuccessMs : stopAfterFailureMs)
+      }
     }
   } catch {
     // The time is up, or the engine has no events. What has been seen counts.
   } finally {
     clearTimeout(timer)
+    clearTimeout(stopTimer)
   }
   return action
 }

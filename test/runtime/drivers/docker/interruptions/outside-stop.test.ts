@@ -3,6 +3,7 @@
  * unit's inspect finds the container stopped, and a restart starts it only once the unit waits for that.
  */
 import { PassThrough } from 'node:stream'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { type ContainerParts, ContainerUnit } from '../../../../../lib/runtime/drivers/docker/container-unit.js'
@@ -27,7 +28,7 @@ function exitedAfter(history: readonly string[]) {
     const [Action, signal] = event.split(' ')
     events.write(`${JSON.stringify({ Action, Actor: { Attributes: { signal } } })}\n`)
   }
-  for (const event of ['start', ...history]) emit(event)
+  for (const event of history) emit(event)
   const container = { now: runOf(1, false), released: [] as string[] }
   const engine = {
     socket: '/absent',
@@ -48,7 +49,7 @@ function exitedAfter(history: readonly string[]) {
 }
 
 t.test('a task follows its container, although it has seen it stopped during docker restart', async (t) => {
-  const { unit, container, emit } = exitedAfter(['kill 15', 'die', 'stop'])
+  const { unit, container, emit } = exitedAfter(['start', 'kill 15', 'die', 'stop'])
   const followed = deferred<string>()
   unit.watchOutsideChanges((fault) => {
     if (fault === undefined) return followed.resolve('followed')
@@ -60,21 +61,30 @@ t.test('a task follows its container, although it has seen it stopped during doc
 })
 
 t.test('docker stop interrupts a task, even if its program exits with 0', async (t) => {
-  const { unit, container, events } = exitedAfter(['kill 15', 'die', 'stop'])
+  const { unit, container, events } = exitedAfter(['start', 'kill 15', 'die', 'stop'])
   events.end()
   t.match(await unit.wait(), { code: 0, why: /stopped outside skein/, isInterrupted: true })
   t.strictSame(container.released, ['stopped'], 'that is no failed run of the container')
 })
 
+t.test('docker stop interrupts a task, even if the engine has forgotten the signal', async (t) => {
+  const { unit, events, emit } = exitedAfter(['die'])
+  while (events.readableLength > 0) await nextTurn()
+  emit('stop')
+  events.end()
+  t.match(await unit.wait(), { code: 0, isInterrupted: true })
+})
+
 t.test('a program that exits some time after a signal to reload has finished', async (t) => {
-  const { unit, events } = exitedAfter(['kill 1', 'die'])
+  const { unit, events } = exitedAfter(['start', 'kill 1', 'die'])
   events.end()
   t.strictSame(await unit.wait(), { code: 0 })
 })
 
 for (const [name, history, why] of [
-  ['an exit', ['die'], /^$/],
-  ['docker kill, which is named as the cause', ['kill 9', 'die'], /killed through Docker/],
+  ['an exit', ['start', 'die'], /^$/],
+  ['an exit long after the start', ['die'], /^$/],
+  ['docker kill, which is named as the cause', ['start', 'kill 9', 'die'], /killed through Docker/],
 ] as const)
   t.test(`no restart is awaited after ${name}`, async (t) => {
     const { unit } = exitedAfter(history)
