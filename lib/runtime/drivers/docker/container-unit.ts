@@ -355,7 +355,8 @@ export class ContainerUnit implements Unit {
     if (now !== undefined && now.State.StartedAt !== StartedAt) return now
     if (action === 'stopped' && !signal.aborted) return { code, why: stoppedOutside, isInterrupted: true }
     if (!signal.aborted) this.#ending = 'exited'
-    if (action === 'killed') return { code, why: `${legacyTaskText({ code: 'exited', exitCode: code })}; ${killedOutside}` }
+    if (action === 'killed')
+      return { code, why: `${legacyTaskText({ code: 'exited', exitCode: code })}; ${killedOutside}`, isInterrupted: true }
     return this.#endOf(found)
   }
 

@@ -2,13 +2,14 @@
  * Tells `docker stop` and `docker restart` from a container's own exit. Both begin alike, and an inspect between the two halves of
  * a restart shows an ordinary exit. Only the engine's events have the difference, and it keeps the last 256 of them.
  */
+import { constants } from 'node:os'
 import { addAbortSignal, type Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
 import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Engine } from '../engine.js'
 
-/** `signalled`: the container has had a signal from outside, and may have exited for another reason, as after `kill -s HUP`. */
-export type OutsideAction = 'signalled' | 'stopped' | 'killed'
+/** `killed`: it has had SIGKILL or a signal that asks it to exit. Other signals, as of `docker kill -s HUP`, do not count. */
+export type OutsideAction = 'stopped' | 'killed'
 
 interface ContainerEvent {
   readonly Action?: string
@@ -27,13 +28,13 @@ const restartWithinMs = 3_000
 const [stopAfterSuccessMs, stopAfterFailureMs] = [250, 50]
 
 /**
- * Resolves at once if the container was killed, and with undefined if it has exited by itself. Otherwise it gives a restart time
- * to start the container again, so inspect that afterwards. Never rejects.
+ * Resolves with undefined if the container has exited by itself. If it was asked to exit, a restart gets time to start it again,
+ * so inspect it afterwards. Never rejects.
  * @param onWait Called when that wait begins, possibly more than once.
  */
 export async function awaitOutsideStart(
   engine: Engine,
-  { Id, State }: Dockerode.ContainerInspectInfo,
+  { Id, State, Config }: Dockerode.ContainerInspectInfo,
   stopping: AbortSignal,
   onWait: () => void,
 ): Promise<OutsideAction | undefined> {
@@ -41,24 +42,27 @@ export async function awaitOutsideStart(
   const timer = setTimeout(() => over.abort(), restartWithinMs)
   const signal = anySignal([stopping, over.signal])
   const filters = JSON.stringify({ container: [Id], event: ['kill', 'die', 'stop', 'start'] })
+  const exitSignals = ['TERM', 'INT', 'QUIT', (Config as { StopSignal?: string }).StopSignal || 'TERM'].map(signalNumber)
   let action: OutsideAction | undefined
-  let [hasStart, hasEnded] = [false, false]
+  let [isUntouched, mayRestart, hasEnded] = [false, false, false]
   let stopTimer: NodeJS.Timeout | undefined
   try {
     const query = { since: (Date.parse(State.StartedAt) / 1000).toFixed(3), filters }
     const input = addAbortSignal(signal, await engine.stream('GET', '/events', { query, signal }))
     for await (const { Action, Actor } of eventsIn(input)) {
       if (Action === 'start' && hasEnded) break
-      hasStart ||= Action === 'start'
+      if (Action === 'start' || Action === 'kill') isUntouched = Action === 'start'
+      const sent = Action === 'kill' ? Number(Actor?.Attributes?.signal) : 0
       hasEnded ||= Action === 'die' || Action === 'stop'
-      if (Action === 'kill') action ??= Actor?.Attributes?.signal === '9' ? 'killed' : 'signalled'
+      mayRestart ||= Action === 'stop' || exitSignals.includes(sent)
       if (Action === 'stop') action = 'stopped'
-      if (hasEnded && (action === 'signalled' || action === 'stopped')) {
+      else if (mayRestart || sent === constants.signals.SIGKILL) action ??= 'killed'
+      if (hasEnded && mayRestart) {
         clearTimeout(stopTimer)
         onWait()
       } else if (Action === 'die') {
-        // Without the run's `start`, the engine may have forgotten a `kill` too. Only the `stop` that follows can tell.
-        if (hasStart) break
+        if (isUntouched) break
+        // `docker stop` can send any signal, and the engine may have forgotten it with the `start`. Only a `stop` can tell.
         stopTimer = setTimeout(() => over.abort(), State.ExitCode === 0 ? stopAfterSuccessMs : stopAfterFailureMs)
       }
     }
@@ -69,6 +73,14 @@ export async function awaitOutsideStart(
     clearTimeout(stopTimer)
   }
   return action
+}
+
+/** Reads a signal as Docker does: a number, or a name with or without `SIG`. */
+function signalNumber(signal: string): number {
+  const name = `SIG${signal.toUpperCase().replace(/^SIG/, '')}`
+  const [, end, offset = 0] = /^SIGRT(MIN|MAX)([-+]\d+)?$/.exec(name) ?? []
+  if (end !== undefined) return (end === 'MIN' ? 34 : 64) + Number(offset)
+  return constants.signals[name as NodeJS.Signals] ?? Number(signal)
 }
 
 /** Destroys the stream when the loop is left. `readline` would leave it open, and throw its later errors as uncaught. */

@@ -2,6 +2,7 @@
  * Tests what becomes of a task whose container is signalled from outside. The engine is a mock that forces the worst order: the
  * unit's inspect finds the container stopped, and a restart starts it only once the unit waits for that.
  */
+import { constants } from 'node:os'
 import { PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
@@ -17,6 +18,7 @@ const runOf = (run: number, Running: boolean) => ({
     StartedAt: `2026-01-0${run}T00:00:00Z`,
     FinishedAt: '2026-02-01T00:00:00Z',
   },
+  Config: { StopSignal: 'SIGUSR1' },
   HostConfig: { NetworkMode: 'net' },
   NetworkSettings: { Networks: { net: { IPAddress: `10.0.0.${run}` } } },
 })
@@ -75,6 +77,13 @@ t.test('docker stop interrupts a task, even if the engine has forgotten the sign
   t.match(await unit.wait(), { code: 0, isInterrupted: true })
 })
 
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGUSR1'] as const)
+  t.test(`docker kill with ${signal} interrupts a task that exits with 0, and whose stop signal is SIGUSR1`, async (t) => {
+    const { unit, events } = exitedAfter(['start', `kill ${constants.signals[signal]}`, 'die'])
+    events.end()
+    t.match(await unit.wait(), { code: 0, why: /killed through Docker/, isInterrupted: true })
+  })
+
 t.test('a program that exits some time after a signal to reload has finished', async (t) => {
   const { unit, events } = exitedAfter(['start', 'kill 1', 'die'])
   events.end()
@@ -85,6 +94,8 @@ for (const [name, history, why] of [
   ['an exit', ['start', 'die'], /^$/],
   ['an exit long after the start', ['die'], /^$/],
   ['docker kill, which is named as the cause', ['start', 'kill 9', 'die'], /killed through Docker/],
+  ['an exit that follows a harmless signal', ['start', 'kill 1', 'die'], /^$/],
+  ['docker kill that follows a harmless signal', ['start', 'kill 1', 'kill 9', 'die'], /killed through Docker/],
 ] as const)
   t.test(`no restart is awaited after ${name}`, async (t) => {
     const { unit } = exitedAfter(history)
