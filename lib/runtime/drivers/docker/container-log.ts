@@ -33,6 +33,8 @@ export class ContainerLog {
   readonly #logStore: LogStore
   readonly #readable = deferred()
   readonly #followers = new Set<LogFollower>()
+  /** Resolves with true when the container is next found running, and with false once its task has ended. */
+  #runsAgain = deferred<boolean>()
   #taskLog: TaskLog | undefined
   #isClosed = false
   #isRemoved = false
@@ -47,6 +49,12 @@ export class ContainerLog {
   /** Unblocks readers that follow the log. Before the container's start, the engine would end their streams at once. */
   started(): void {
     this.#readable.resolve()
+  }
+
+  /** The engine ends a followed log when the container exits. After `docker restart`, this makes the readers ask again. */
+  resume(): void {
+    this.#runsAgain.resolve(true)
+    this.#runsAgain = deferred()
   }
 
   async *read(options: LogOptions): AsyncGenerator<UnitLogLine, void> {
@@ -71,6 +79,7 @@ export class ContainerLog {
 
   /** Copies the lines of the ended container to the log store. */
   async copy(): Promise<void> {
+    this.#runsAgain.resolve(false)
     if (this.#isRemoved) return
     const taskLog = await this.#logStore.open(this.#task.id)
     try {
@@ -100,6 +109,7 @@ export class ContainerLog {
   /** From now on readers get the copy, if there is one. */
   close(): void {
     this.#isClosed = true
+    this.#runsAgain.resolve(false)
     this.#readable.resolve()
   }
 
@@ -111,6 +121,22 @@ export class ContainerLog {
 
   async *#read(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
     if (!options.follow) return yield* this.#fromEngine(options)
+    const { tail: _, ...untailed } = options
+    for (let wanted = options; ; ) {
+      const [runsAgain, openedMs] = [this.#runsAgain.promise, Date.now()]
+      let nextMs = 0
+      for await (const batch of this.#followRun(wanted)) {
+        if (batch.lines.length > 0) nextMs = Math.max(nextMs, batch.at.getTime() + 1)
+        yield batch
+      }
+      if (!(await abortable(runsAgain, options.signal, 'logs')) || this.#isClosed) return
+      // Without a line to continue from, only a `tail` can have left out older lines.
+      const sinceMs = nextMs || Math.max(wanted.since?.getTime() ?? 0, wanted.tail === undefined ? 0 : openedMs)
+      wanted = { ...untailed, since: new Date(sinceMs) }
+    }
+  }
+
+  async *#followRun(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
     const { tail: _, ...untailed } = options
     const follower = new LogFollower({
       open: (since) => this.#fromEngine(since ? { ...untailed, since } : options),

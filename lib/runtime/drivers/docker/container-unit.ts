@@ -325,6 +325,7 @@ export class ContainerUnit implements Unit {
         const outcome = found.State.Running ? found : await this.#afterExit(found)
         if ('code' in outcome) return outcome
         lostAtMs = undefined
+        this.#log.resume()
         if (this.#follow(outcome)) continue
       } catch {
         if (engine.isClosed) break

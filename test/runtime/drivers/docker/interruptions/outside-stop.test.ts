@@ -3,7 +3,7 @@
  * unit's inspect finds the container stopped, and a restart starts it only once the unit waits for that.
  */
 import { constants } from 'node:os'
-import { PassThrough } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../../../lib/base/async/deferred.js'
@@ -31,17 +31,24 @@ function exitedAfter(history: readonly string[]) {
     events.write(`${JSON.stringify({ Action, Actor: { Attributes: { signal } } })}\n`)
   }
   for (const event of history) emit(event)
-  const container = { now: runOf(1, false), released: [] as string[] }
+  const container = { now: runOf(1, false), released: [] as string[], log: [] as string[] }
   const engine = {
     socket: '/absent',
     call: () => (container.now.State.Running ? new Promise(() => {}) : Promise.resolve({ StatusCode: 0 })),
     read: async (path: string) => (path === '/containers/abc/json' ? container.now : undefined),
-    stream: async (_method: string, path: string) => (path === '/events' ? events : Promise.reject(new Error('it has no log'))),
+    stream: async (_method: string, path: string, { query }: { query: { since?: string } }) =>
+      path === '/events'
+        ? events
+        : Readable.from(
+            container.log
+              .filter((line) => Date.parse(line.slice(0, 20)) >= Number(query.since ?? 0) * 1000)
+              .map((line) => Buffer.from(line)),
+          ),
   }
   const parts = {
     id: 'abc',
     engine,
-    task: { spec: { limit: {} } },
+    task: { spec: { limit: {}, container: { tty: true } } },
     logger: { warn() {} },
     entered() {},
     release: async (ending: string) => void container.released.push(ending),
@@ -60,6 +67,18 @@ t.test('a task follows its container, although it has seen it stopped during doc
   })
   t.equal(await Promise.race([followed.promise, unit.wait()]), 'followed')
   t.strictSame([unit.host, unit.pid, container.released], ['10.0.0.2', 2, []])
+})
+
+t.test('a followed log continues after docker restart, and has each line once', async (t) => {
+  const { unit, container, emit } = exitedAfter(['start', 'kill 15', 'die', 'stop'])
+  container.log.push('2026-01-01T00:00:00Z first\n')
+  const lines = unit.logs({ follow: true })[Symbol.asyncIterator]()
+  t.match(await lines.next(), { value: { text: 'first' } })
+  const next = lines.next()
+  container.log.push('2026-01-02T00:00:00Z second\n')
+  container.now = runOf(2, true)
+  emit('start')
+  t.match(await next, { value: { text: 'second' } })
 })
 
 t.test('docker stop interrupts a task, even if its program exits with 0', async (t) => {
