@@ -113,6 +113,10 @@ export class ContainerUnit implements Unit {
     return `/containers/${this.#parts.id}`
   }
 
+  get #stopSignal(): string {
+    return (this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM'
+  }
+
   /** The container's address on its first network. */
   get host(): string | undefined {
     if (this.#inspected === undefined) return undefined
@@ -177,7 +181,7 @@ export class ContainerUnit implements Unit {
     if (this.#starting === undefined) await this.#finish({ code: killedCode, why: legacyTaskText({ code: 'never-started' }) })
     await this.#starting?.catch(() => {}) // a failed start has ended the unit
     if (this.#parts.task.spec.selfFenceAfterMs !== undefined) setTimeout(() => this.#killDirectly(graceMs), graceMs).unref()
-    if (!this.#isSignalled) await this.#kill((this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM')
+    if (!this.#isSignalled) await this.#kill(this.#stopSignal)
     this.#isSignalled = true
     const graceOver = deferred()
     const timer = setTimeout(graceOver.resolve, graceMs).unref()
@@ -368,6 +372,9 @@ export class ContainerUnit implements Unit {
     this.#usage = undefined
     this.#parts.entered(found)
     this.#onOutsideChange?.(undefined)
+    // Earlier signals went to the old process. If this request fails, `stop` still kills the new one after the grace period.
+    const isForced = this.#forcedAfterMs !== undefined || this.#evictionReason !== undefined
+    if (isForced || this.#stopping.signal.aborted) this.#kill(isForced ? 'SIGKILL' : this.#stopSignal).catch(this.#parts.failed)
     return true
   }
 

@@ -31,10 +31,13 @@ function exitedAfter(history: readonly string[]) {
     events.write(`${JSON.stringify({ Action, Actor: { Attributes: { signal } } })}\n`)
   }
   for (const event of history) emit(event)
-  const container = { now: runOf(1, false), released: [] as string[], log: [] as string[] }
+  const container = { now: runOf(1, false), released: [] as string[], log: [] as string[], signals: [] as string[] }
   const engine = {
     socket: '/absent',
-    call: () => (container.now.State.Running ? new Promise(() => {}) : Promise.resolve({ StatusCode: 0 })),
+    async call(_method: string, _path: string, { query }: { query?: { signal: string } }) {
+      if (query !== undefined) return container.signals.push(query.signal)
+      return container.now.State.Running ? new Promise(() => {}) : { StatusCode: 0 }
+    },
     read: async (path: string) => (path === '/containers/abc/json' ? container.now : undefined),
     stream: async (_method: string, path: string, { query }: { query: { since?: string } }) =>
       path === '/events'
@@ -121,3 +124,11 @@ for (const [name, history, why] of [
     unit.watchOutsideChanges(() => t.fail('it waits'))
     t.match((await unit.wait()).why ?? '', why)
   })
+
+t.test('a process that docker restart starts during a stop gets the stop signal too', async (t) => {
+  const { unit, container } = exitedAfter(['start', 'die'])
+  void unit.stop(60_000)
+  container.now = runOf(2, true)
+  while (unit.pid !== 2) await nextTurn()
+  t.strictSame(container.signals, ['SIGUSR1', 'SIGUSR1'])
+})
