@@ -35,6 +35,8 @@ interface CheckedTask {
   reportReason(reason: TaskReason): void
 }
 
+const restarted = 'it has been restarted, and has not passed its check yet'
+
 export class TaskChecks {
   /** Why the health check gave up. Once this is set, the runner stops the task. */
   failure: TaskReason | undefined
@@ -44,6 +46,10 @@ export class TaskChecks {
   #unready: string | undefined
   /** What somebody else has done to the task, such as a pause. Probes fail then too, but they do not know the remedy. */
   #outsideFault: string | undefined
+  /** From a restart of the task's program until its health check passes. */
+  #isWarmingUp = false
+  /** Aborts at a restart, which ends the probes of the earlier process. Only a unit that can be restarted needs one. */
+  #process: AbortController | undefined
   readonly #runner: CheckedTask
   readonly #options: TaskChecksOptions
 
@@ -51,7 +57,8 @@ export class TaskChecks {
     this.#runner = runner
     this.#options = options
     const reason = taskReason(runner.report)
-    if (reason.code === 'not-ready') this.#unready = reason.detail
+    // Without a readiness check, nothing would clear it.
+    if (reason.code === 'not-ready' && runner.task.spec.ready !== undefined) this.#unready = reason.detail
   }
 
   /** The spec's health check, combined with the image's. */
@@ -60,7 +67,7 @@ export class TaskChecks {
   }
 
   get isUnready(): boolean {
-    return this.#unready !== undefined
+    return this.#unready !== undefined || this.#isWarmingUp
   }
 
   /** Probes until the task leaves the state `from`. Resolves with undefined if no health check can end the task. */
@@ -77,6 +84,22 @@ export class TaskChecks {
     return result
   }
 
+  /** Like `watchHealth`, for a running task. After a restart, its start period applies again. */
+  async watchRunning(unit: Unit, signal: AbortSignal): Promise<HealthResult | undefined> {
+    for (;;) {
+      const [from, until] = [this.#isWarmingUp ? 'starting' : 'healthy', this.#untilRestart(unit, signal)] as const
+      try {
+        const result = await this.watchHealth(unit, from, until)
+        if (from === 'healthy' || (result !== undefined && result.state !== 'healthy')) return result
+        if (until.aborted) continue
+        this.#isWarmingUp = false
+        this.#reportReadiness()
+      } catch (error) {
+        if (signal.aborted || !until.aborted) throw error
+      }
+    }
+  }
+
   /** Resolves with undefined once the task is ready. That may take any time, so the health check continues meanwhile. */
   async untilReady(unit: Unit, stopping: AbortSignal): Promise<HealthResult | undefined> {
     const [done, ready] = [new AbortController(), deferred<undefined>()]
@@ -90,14 +113,22 @@ export class TaskChecks {
     }
   }
 
-  /** Probes a running task's readiness in the background, until the signal aborts. */
+  /** Probes a running task's readiness in the background, until the signal aborts or the task is restarted. */
   watchReadiness(unit: Unit, signal: AbortSignal): void {
-    this.#probeReadiness(unit, this.#unready, signal).catch(() => {}) // it rejects only for the abort
+    this.#probeReadiness(unit, this.#unready, this.#untilRestart(unit, signal)).catch(() => {}) // it rejects only for the abort
   }
 
   recordProbe(failure: TaskReason | undefined): void {
     this.probeFailure = failure
     this.#report('healthy-again')
+  }
+
+  /** The new process gets no traffic until it has passed the task's checks. */
+  recordRestart(): void {
+    this.#isWarmingUp = this.health !== undefined
+    if (this.#runner.task.spec.ready !== undefined) this.#unready = restarted
+    this.#process?.abort()
+    this.#process = undefined
   }
 
   recordOutsideFault(detail: string | undefined): void {
@@ -110,14 +141,24 @@ export class TaskChecks {
    * undefined if it is ready.
    */
   #probeReadiness(unit: Unit, reason: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
-    const { id, spec } = this.#runner.task
+    const { spec } = this.#runner.task
     const onProbe = (failure: string | undefined): void => {
       this.#unready = failure
-      this.#options.traffic?.setHealth(id, failure === undefined ? 'healthy' : 'unready')
-      this.#report('ready-again')
+      this.#reportReadiness()
       if (failure === undefined) onReady?.()
     }
     return watchReadiness({ ...this.#probeOptions(unit), check: spec.ready ?? {}, onProbe }, reason, signal)
+  }
+
+  #untilRestart(unit: Unit, signal: AbortSignal): AbortSignal {
+    if (unit.watchOutsideChanges === undefined) return signal
+    this.#process ??= new AbortController()
+    return anySignal([signal, this.#process.signal])
+  }
+
+  #reportReadiness(): void {
+    this.#options.traffic?.setHealth(this.#runner.task.id, this.isUnready ? 'unready' : 'healthy')
+    this.#report('ready-again')
   }
 
   #probeOptions(unit: Unit) {
@@ -134,6 +175,7 @@ export class TaskChecks {
   #report(recovered: 'healthy-again' | 'ready-again'): void {
     const detail = this.#outsideFault
     const health: TaskReason = detail ? { code: 'health-check-failing', detail } : (this.probeFailure ?? { code: recovered })
-    this.#runner.reportReason(this.#unready === undefined ? health : { code: 'not-ready', detail: detail ?? this.#unready })
+    const unready = this.#isWarmingUp ? restarted : this.#unready
+    this.#runner.reportReason(unready === undefined ? health : { code: 'not-ready', detail: detail ?? unready })
   }
 }

@@ -421,14 +421,21 @@ export class TaskRunner {
       this.#openTraffic(unit)
       // Without probes, nothing else would clear a fault that an earlier agent has reported.
       if (this.#options.unit !== undefined && this.#checks.health === undefined) this.#checks.recordProbe(undefined)
-      unit.watchOutsideChanges?.((detail) => {
+      const watchReadiness = (): void => {
+        if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, anySignal([signal, over.signal]))
+      }
+      unit.watchOutsideChanges?.((detail, cause) => {
         if (over.signal.aborted) return
+        if (cause === 'restart') {
+          this.#checks.recordRestart()
+          watchReadiness()
+        }
         if (detail === undefined) this.#openTraffic(unit)
         this.#checks.recordOutsideFault(detail)
       })
-      if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, anySignal([signal, over.signal]))
+      watchReadiness()
       this.#failAfterExit(unit, over).catch(() => {}) // `wait` still reports the end
-      if ((await this.#checks.watchHealth(unit, 'healthy', signal))?.state === 'unhealthy') return undefined
+      if ((await this.#checks.watchRunning(unit, signal))?.state === 'unhealthy') return undefined
       const end = await this.#lifecycle.ended(await abortable(endOfUnit(unit), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
       return { type: 'ended', ...end }

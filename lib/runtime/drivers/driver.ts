@@ -149,10 +149,10 @@ export interface Unit {
   readonly programExited?: Promise<void>
   /**
    * Reports what others do to the running task, as with `docker pause` or `docker restart`. The listener gets the reason why the
-   * task cannot serve, and undefined once it runs again. `host`, `forwardedPorts` and `pid` may have changed by then.
+   * task cannot serve, and undefined once it runs again. After a restart, `host`, `forwardedPorts` and `pid` may have changed.
    * @internal
    */
-  watchOutsideChanges?(listener: (fault: string | undefined) => void): void
+  watchOutsideChanges?(listener: (fault: string | undefined, cause?: 'restart') => void): void
   /** Asks the task to stop, and forces it after `graceMs`. Resolves when the task and everything it started have ended. */
   stop(graceMs: number): Promise<void>
   /** The IP address at which the peer reaches the task's ports. Read after `start` and `recover`. Default 127.0.0.1. */

@@ -99,7 +99,7 @@ export class ContainerUnit implements Unit {
   #evictionReason: string | undefined
   #usage: Unit['usage']
   #streams: UnitStreams | undefined
-  #onOutsideChange: ((fault: string | undefined) => void) | undefined
+  #onOutsideChange: ((fault: string | undefined, cause?: 'restart') => void) | undefined
   #isPaused = false
   readonly #attached = deferred<AttachedStreams | undefined>()
 
@@ -159,7 +159,7 @@ export class ContainerUnit implements Unit {
     this.#disk.setStalled(isStalled)
   }
 
-  watchOutsideChanges(listener: (fault: string | undefined) => void): void {
+  watchOutsideChanges(listener: (fault: string | undefined, cause?: 'restart') => void): void {
     this.#onOutsideChange = listener
   }
 
@@ -371,7 +371,7 @@ export class ContainerUnit implements Unit {
     this.#inspected = found
     this.#usage = undefined
     this.#parts.entered(found)
-    this.#onOutsideChange?.(undefined)
+    this.#onOutsideChange?.(undefined, 'restart')
     // Earlier signals went to the old process. If this request fails, `stop` still kills the new one after the grace period.
     const isForced = this.#forcedAfterMs !== undefined || this.#evictionReason !== undefined
     if (isForced || this.#stopping.signal.aborted) this.#kill(isForced ? 'SIGKILL' : this.#stopSignal).catch(this.#parts.failed)
