@@ -156,6 +156,7 @@ export const capabilities = {
   tokenTimes: { level: 9, description: 'the time of the last rotation of a join token' },
   submittedSpecs: { level: 10, description: 'judging a release by the specs that were submitted' },
   releaseMessages: { level: 10, description: 'the message of a release' },
+  memberGroups: { level: 10, description: 'stopping the members of clustered software one at a time' },
 } as const satisfies Record<string, CapabilityRow>
 
 export type Capability = keyof typeof capabilities

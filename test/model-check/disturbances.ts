@@ -65,7 +65,7 @@ export const disturbances = {
     s.apply({ op: 'node.update', id, availability: 'drain' }, ...drainOps(s.tables, node, undefined, undefined))
   },
   crash(s, name) {
-    const task = s.live.find(({ slot, generation }) => `${slot}.${generation}` === name) as Task
+    const task = s.allLive.find((each) => crashNameOf(s, each) === name) as Task
     // A rollout of a healthy version may fail only if that version is blamed twice. One crash is enough, so it counts double.
     s.set({ blamed: [...s.environment.blamed, s.programOf(task), s.programOf(task)] })
     s.observe(task, 'failed')
@@ -131,8 +131,12 @@ function tasksOn(s: State, id: string): readonly Task[] {
 
 /** The names of all disturbances that are possible now. */
 export function disturbancesIn(s: State): readonly string[] {
-  const crashes = s.live.filter((task) => isServing(task) && !s.isFaulty(task.node))
-  return [...commandsIn(s), 'elect', ...crashes.map(({ slot, generation }) => `crash ${slot}.${generation}`), ...nodeFaultsIn(s)]
+  const crashes = (s.scope.peers ? s.allLive : s.live).filter((task) => isServing(task) && !s.isFaulty(task.node))
+  return [...commandsIn(s), 'elect', ...crashes.map((task) => `crash ${crashNameOf(s, task)}`), ...nodeFaultsIn(s)]
+}
+
+function crashNameOf(s: State, { service, slot, generation }: Task): string {
+  return `${service === webId ? '' : `${s.tables.service(service)?.spec.name}.`}${slot}.${generation}`
 }
 
 function commandsIn({ service, replicas, tables, scope: { shape } }: State): readonly string[] {

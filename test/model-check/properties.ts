@@ -23,7 +23,7 @@ const isViable = (s: State, task: Task): boolean =>
 const isGood = (s: State, of: Task | Service): boolean => s.environment.good.includes(s.programOf(of))
 const hasPassed = (s: State, of: Task | Service): boolean => isGood(s, of) || s.environment.passed.includes(s.programOf(of))
 /** True if some leader has seen the task serve, and has had no reason for doubt since. */
-const isKnownServing = (s: State, task: Task): boolean =>
+export const isKnownServing = (s: State, task: Task): boolean =>
   serves(task) && s.nodeOf(task)?.state === 'ready' && s.environment.away[task.node ?? ''] === undefined
 
 export function recordPassed(s: State): void {

@@ -50,7 +50,7 @@ function describe(s: State): string {
   const nodes = [...s.tables.nodes()].flatMap(({ name, state }) => (state === 'ready' ? [] : `${name} ${state}`))
   const tasks = s.allLive.map((task) => {
     const { service, slot, generation, observed, desired } = task
-    const name = `${service === s.service.id ? '' : 'migrate.'}${slot}.${generation}`
+    const name = `${service === s.service.id ? '' : `${s.tables.service(service)?.spec.name}.`}${slot}.${generation}`
     return `${name} ${s.programOf(task)} ${s.nodeOf(task)?.name ?? '-'} ${observed}${observed === desired ? '' : `>${desired}`}`
   })
   return [...nodes, ...tasks, phase, trialSlots?.length && done === 0 && `trial in ${trialSlots.join()}`, reason]

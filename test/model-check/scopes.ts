@@ -1,9 +1,10 @@
 /**
  * The small clusters ("scopes") that the orchestrator's model checker explores, with the commands and faults ("disturbances")
- * that it tries in each. Each has one service, `web`, which starts settled on a working version.
+ * that it tries in each. Each has a service `web`, which starts settled on a working version.
  *
  * `lose` makes a host unresponsive, `away` only its Docker engine, and `back` ends either. `elect` changes the leader.
  */
+import { stackLabel } from '../../lib/model/stacks/stack-label.js'
 import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
 
 export interface Scope {
@@ -19,6 +20,10 @@ export interface Scope {
   readonly isBusy?: true
   /** `web` awaits a job, which each deploy changes too. */
   readonly hasMigration?: true
+  /** The tasks are on a routed network, so that they are the members of a group. */
+  readonly isRouted?: true
+  /** The names of further services like `web`. Each depends on the one before it, and each deploy changes them too. */
+  readonly peers?: readonly string[]
   /** How long an image pull takes, and below, how long a running task takes to stop. Default: 100 ms each. */
   readonly pullMs?: number
   readonly stopMs?: number
@@ -33,6 +38,8 @@ const stops = { actions: [...usual, 'stop', 'start'], deepActions: [...few, 'pau
 const canaries = { actions: [...usual, 'promote'], deepActions: [...few, 'scale', 'away', 'promote'] }
 const canary = { replicas: 1, promote: 'manual' } as const
 const volume = { type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' } as const
+const member = { image: 'etcd', networks: ['net'] }
+const members = { isRouted: true, deepActions: [...few, 'crash', 'away'] } as const
 
 export const scopes: Readonly<Record<string, Scope>> = {
   spread: { shape: { replicas: 2, update: stopFirst }, actions: usual },
@@ -70,6 +77,23 @@ export const scopes: Readonly<Record<string, Scope>> = {
     shape: { replicas: 2, update: stopFirst, task: { image: 'db', mounts: [volume] } },
     actions: [...usual.filter((name) => name !== 'drain'), 'shut-down'],
     deepActions: [...few, 'away', 'scale', 'shut-down'],
+  },
+  members: {
+    shape: { replicas: 3, update: stopFirst, task: { ...member, mounts: [volume] } },
+    actions: [...usual.filter((name) => name !== 'drain'), 'shut-down'],
+    ...members,
+  },
+  'members-web': { shape: { replicas: 3, update: startFirst, task: member }, nodes: 4, actions: usual, ...members },
+  'member-services': {
+    shape: {
+      replicas: 1,
+      update: stopFirst,
+      labels: { [stackLabel]: 's' },
+      task: { ...member, mounts: [{ ...volume, source: '{{.Service.Name}}' }] },
+    },
+    peers: ['second', 'third'],
+    actions: ['deploy', 'crash', 'lose', 'away', 'back', 'reboot', 'shut-down', 'elect'],
+    ...members,
   },
   fenced: {
     shape: { replicas: 1, update: stopFirst, task: { selfFenceAfterMs: 30_000 } },

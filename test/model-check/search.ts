@@ -128,6 +128,7 @@ function hashOf(s: State, { isExact }: SearchOptions): string {
   const parts = [
     [version(service), s.replicas, !service.kept, !service.stopped, s.tables.cluster?.level, age(environment.electedAtMs)],
     [phase, done, failed, age(stuckSinceMs), age(phaseAtMs), done === 0 && [trialSlots, environment.downAtDeploy], canary?.stage],
+    s.scope.peers && Array.from(s.tables.services(), ({ rollout }) => [rollout?.phase, rollout?.awaitsMember]),
     [tasksOn(undefined), isExact ? nodes : nodes.sort()],
   ]
   return JSON.stringify(parts)

@@ -17,6 +17,7 @@ import { resolveServiceOps } from '../../lib/protocol/store/resources/service/de
 import type { StoreRow } from '../../lib/protocol/store/rows.js'
 import type { Tables } from '../../lib/protocol/store/tables.js'
 import { BenchCluster, specOf } from '../control/orchestrator/bench-cluster.js'
+import { createRouted, report } from '../routed/support.js'
 import type { Scope } from './scopes.js'
 
 export const [webId, migrationId] = ['web000000000', 'migrate00000']
@@ -84,6 +85,8 @@ export class State {
     const { nodes = 3, level = ownSoftware.level, shape } = scope
     const cluster = new BenchCluster({ level })
     for (let at = 1; at <= nodes; at++) cluster.node(`n${at}`, { supports: ownSoftware.level, drivers: ['process', 'docker'] })
+    if (scope.isRouted) createRouted(cluster, 'net', '10.192.0.0/20')
+    for (const { id } of scope.isRouted ? [...cluster.tables.nodes()] : []) report(cluster, id)
     this.scope = scope
     this.tables = cluster.tables
     this.nowMs = cluster.nowMs
@@ -95,6 +98,10 @@ export class State {
       this.apply({ op: 'service.create', id: migrationId, spec: { name: 'migrate', mode: { job: {} }, task: { command } } })
     const update = { ...shape.update, monitorMs: 5_000, ...(shape.routes && { skipPortCheck: true }) }
     this.apply({ op: 'service.create', id: webId, spec: specOf('web', { ...shape, update, task: { ...shape.task, command } }) })
+    for (const [at, name] of (scope.peers ?? []).entries()) {
+      const dependsOn = [{ service: scope.peers?.[at - 1] ?? 'web' }]
+      this.apply({ op: 'service.create', id: name.padEnd(12, '0'), spec: { ...this.service.spec, name, dependsOn } })
+    }
     if (!scope.isBusy) return
     // Stub the lease and queue tables, so that the first task always appears to be running a queue job.
     const ofService = () => this.live.filter(({ handle }) => handle === 1).map((task) => ({ task: taskId(task) }))
@@ -120,9 +127,9 @@ export class State {
     return this.tasks.filter(isLive)
   }
 
-  /** Includes the migration's tasks. */
+  /** Includes the tasks of the migration and of the peer services. */
   get allLive(): readonly Task[] {
-    return this.scope.hasMigration ? [...this.tables.tasks()].filter(isLive) : this.live
+    return (this.scope.hasMigration ?? this.scope.peers) ? [...this.tables.tasks()].filter(isLive) : this.live
   }
 
   /** Such as `hangs2`. Takes a task, the service or one of its versions. */

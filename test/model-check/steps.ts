@@ -15,6 +15,7 @@ import { taskId } from '../../lib/model/tasks/task.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
 import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { disturbances } from './disturbances.js'
+import { checkGroup, checkPeersRest, groupIn } from './majority.js'
 import { checkOutages, recordOutages } from './outages.js'
 import { checkDecision, checkState, checkWait, recordPassed } from './properties.js'
 import type { Scope } from './scopes.js'
@@ -112,14 +113,15 @@ function checkingSkipped(plan: Iterable<PlanStep>): readonly PlanStep[] {
 }
 
 /** A key that changes when the planners must run again. Recording only a rollout's reason or deadline does not change it. */
-function inputsOf({ commands, service: { rollout } }: State): string {
-  return `${commands} ${rollout?.phase} ${rollout?.done} ${rollout?.failed.length}`
+function inputsOf({ commands, tables }: State): string {
+  const rollouts = Array.from(tables.services(), ({ rollout: r }) => [r?.phase, r?.done, r?.failed.length, r?.awaitsMember])
+  return `${commands} ${rollouts}`
 }
 
 /** True if there may be task records to delete, so that the cleanup planner is worth running. */
 function mayReap({ tasks, scope }: State): boolean {
   return (
-    scope.hasMigration ??
+    (scope.hasMigration ?? scope.peers) !== undefined ||
     tasks.some(({ desired, generation, node }) => desired === 'remove' || generation > 5 || node === undefined)
   )
 }
@@ -155,7 +157,10 @@ function endWait(s: State): boolean {
   } else if (rollout?.isPausedByRequest)
     s.apply({ op: 'rollout.steer', id: webId, action: 'resume' }, ...retryFailedOps(s.tables, webId))
   else if (openCanaryOf(s.service)?.stage === 'watching') disturbances.promote(s)
-  else return false
+  else {
+    if (s.scope.peers) checkPeersRest(s)
+    return false
+  }
   return true
 }
 
@@ -175,9 +180,10 @@ function carryOut(s: State, steps: Iterable<Pick<PlanStep, 'ops'> & Partial<Plan
   for (const { ops, wakeAtMs = earliestMs } of [...steps]) {
     earliestMs = Math.min(earliestMs, wakeAtMs)
     if (ops.length === 0) continue
-    const before = { service: s.service, tasks: s.tasks }
+    const [before, group] = [{ service: s.service, tasks: s.tasks }, groupIn(s)]
     s.apply(...ops)
     checkDecision(s, before)
+    if (group !== undefined) checkGroup(s, group)
   }
   return earliestMs
 }

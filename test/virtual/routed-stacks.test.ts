@@ -124,3 +124,10 @@ t.test('below feature level 9, routed networks are refused, and other files stil
   await peer.stacks.deploy(shop())
   t.match(await peer.stacks.deploy(shop(undefined, dnsrr)), { unchanged: ['shop_app'] })
 })
+
+t.test('a plan names each group of members', async (t) => {
+  const { skein } = await setUp(t)
+  const member = { ...app, image: app.image.replace('/app', '/etcd') }
+  const text = JSON.stringify({ name: 'shop', services: { one: member, two: member, app }, networks: { default: routed } })
+  t.match(await skein('stack plan', { name: 'shop', text }), { output: /shop_one, shop_two are members of one group/ })
+})

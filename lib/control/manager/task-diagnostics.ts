@@ -5,7 +5,7 @@
 import { isTerminal } from '../../model/tasks/task.js'
 import type { Store } from '../../protocol/store/index.js'
 import { describeReason, pendingReasonOf } from '../../scheduler/index.js'
-import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
+import { awaitsPredecessor, isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import type { FeatureDeps } from './feature-list.js'
 import type { LeaderTerm } from './leader-term.js'
 
@@ -25,7 +25,10 @@ export function taskDiagnostics(store: Store, reconciler: () => LeaderTerm['reco
     waitsFor: ({ handle }) => reconciler()?.waitsFor(handle),
     pendingReason: (task) => {
       const report = reconciler()?.placementReport(task.handle)
-      if (report !== undefined) return pendingReasonOf(store.view(), task, report)
+      const reason = report && pendingReasonOf(store.view(), task, report)
+      if (reason?.code === 'unschedulable' && awaitsPredecessor(store.view(), task))
+        return { code: 'other', detail: reconciler()?.waitsFor(task.handle) ?? 'waits for the task before it to stop' }
+      if (reason !== undefined) return reason
       // The scheduler has no report on a task that waits for the node with its data.
       const detail = parkedText(store.view(), task)
       return detail === undefined ? undefined : { code: 'other', detail }

@@ -36,6 +36,7 @@ import { unobservedOps } from './rollout/unobserved.js'
 import { reportWaitOf } from './shrink.js'
 import { passesDependencies, startGateAt, startGateOf } from './start-conditions.js'
 import { planCancelled, planStarted, planStopped } from './stopping.js'
+import { groupOf } from './stops/members.js'
 import { TaskRanking } from './stops/task-ranking.js'
 import { nextReplacements, TaskFreshness } from './update.js'
 
@@ -46,9 +47,16 @@ export function* planServices(
   silence: NodeSilence = noSilence,
   traffic?: TrafficOf,
 ): Generator<PlanStep, void> {
+  // The tables do not have this pass's stops yet, so only one service of each group changes its tasks. That triggers the next pass.
+  const changedGroups = new Set<string>()
   function* planFully(service: Service): Generator<PlanStep, void> {
     const { id } = service
-    yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
+    const [first] = groupOf(view, service) ?? []
+    if (first !== undefined && changedGroups.has(first.id)) return
+    for (const step of planService(view, service, nowMs, silence, layoutOf, traffic?.(id))) {
+      if (first !== undefined && step.ops.some(({ op }) => op.startsWith('tasks.'))) changedGroups.add(first.id)
+      yield step
+    }
     yield* planDependenciesMet(view, id)
     yield* planStarted(view, id)
   }

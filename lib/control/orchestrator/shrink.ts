@@ -12,6 +12,7 @@ import { hasSlotData } from './autoscale/parking.js'
 import { emptyStep, inSteps, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
 import { type Slot, viableTasks } from './slots.js'
+import { workingMembersOf } from './stops/member-scale.js'
 import { type TaskRanking, taskTier } from './stops/task-ranking.js'
 import { nodeUnreported, waitText } from './stops/uncertainty.js'
 import { isServing } from './task-predicates.js'
@@ -45,6 +46,13 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
   if (replicas === 0) return { slotStates: [], undecidedUntilMs: undefined }
   const wait = reportWaitOf(context.ranking)
   if (wait !== undefined) return { slotStates: taken, undecidedUntilMs: wait.untilMs }
+  const members = new Set(
+    workingMembersOf(
+      context.ranking,
+      taken.map(({ slot }) => slot),
+    ),
+  )
+  if (members.size === replicas) return { slotStates: taken.filter(({ slot }) => members.has(slot)), undecidedUntilMs: undefined }
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const retained = ranked.slice(0, replicas)
   // Keep the slot that is trying a stop-first update. Otherwise the new version would be tried again in place of a good task, and

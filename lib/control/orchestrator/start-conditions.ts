@@ -201,7 +201,7 @@ function dependencyGate(
   // A version that has run successfully (is proven) has worked with the tasks that run, and does not need their update.
   const isUpdated = other.rollout !== undefined && !hasEnded(other.rollout)
   if (isUpdated && isProven(waiting) && view.runningOfService(other.id).size > 0) return open
-  const gate = conditionGate(view, other, condition, seen)
+  const gate = other.rollout?.awaitsMember ? open : conditionGate(view, other, condition, seen)
   const isUndone = gate.state !== 'failed' && wasRolledBackDuring(other, waiting)
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
 }

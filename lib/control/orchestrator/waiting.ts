@@ -17,7 +17,8 @@ import { startsAtMs } from './restart.js'
 import { reportWaitOf } from './shrink.js'
 import { evaluateStops } from './stops/evaluate-stops.js'
 import { TaskRanking } from './stops/task-ranking.js'
-import { isServing, nodeIsGone } from './task-predicates.js'
+import { isServing, mustLeave, nodeIsGone } from './task-predicates.js'
+import { freshnessOf } from './update.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: StoreView, task: Task, silence: NodeSilence, nowMs: number): string | undefined {
@@ -36,7 +37,7 @@ export function waitsFor(view: StoreView, task: Task, silence: NodeSilence, nowM
   const ranking = rankingOf(view, task, silence, nowMs)
   if (incumbent !== undefined) {
     const decision = ranking && evaluateStops(ranking, [incumbent], 'replace')
-    return decision?.awaited === undefined ? 'waits for its turn to replace the task before it' : decision.reason
+    return (decision?.awaited ?? decision?.member) ? decision?.reason : 'waits for its turn to replace the task before it'
   }
   // A self-fencing predecessor must never run twice. It has certainly stopped only once its node has been out of contact for long
   // enough.
@@ -61,6 +62,19 @@ export function waitsFor(view: StoreView, task: Task, silence: NodeSilence, nowM
   return startMs === task.startAfterMs
     ? `waits ${inTime} after the attempt before it`
     : `waits for the one before it to stop, ${inTime} at most`
+}
+
+/** True for a pending successor that will have a node once its slot's earlier task has stopped, as in a normal update. */
+export function awaitsPredecessor(view: StoreView, task: Task): boolean {
+  return [...view.tasksOfSlot(task.service, task.slot)].some(
+    (each) =>
+      each.generation < task.generation &&
+      each.observed === 'running' &&
+      (task.desired === 'ready' || !isServing(each)) &&
+      !nodeIsGone(view, each) &&
+      !mustLeave(view, each) &&
+      freshnessOf(view, task.service)?.canReplace(each),
+  )
 }
 
 function rankingOf(

@@ -97,12 +97,20 @@ export function restartedTasks(
   services: readonly Service[],
 ): string[] {
   return tasks.flatMap((task) => {
-    if (task.node !== node || task.desired !== 'running' || !['starting', 'running'].includes(task.observed)) return []
-    const isFenced = services.find(({ id }) => id === task.service)?.spec.task.selfFenceAfterMs !== undefined
-    const reason =
-      task.image === undefined ? 'it is a process' : isFenced ? 'it fences itself' : !keepsTasks && 'the unit lacks --keep-tasks'
+    const reason = task.node === node && restartReasonOf(task, keepsTasks, services)
     return reason ? `RESTART the task ${qualifiedName(task, task.name)}: ${reason}` : []
   })
+}
+
+/** Why the task ends with its peer, if it does. */
+export function restartReasonOf(task: Task, keepsTasks: boolean, services: readonly Service[]): string | false {
+  if (task.desired !== 'running' || !['starting', 'running'].includes(task.observed)) return false
+  const isFenced = services.find(({ id }) => id === task.service)?.spec.task.selfFenceAfterMs !== undefined
+  return task.image === undefined
+    ? 'it is a process'
+    : isFenced
+      ? 'it fences itself'
+      : !keepsTasks && 'the unit lacks --keep-tasks'
 }
 
 /** The services that serve with fewer tasks than before a step. The next step could take their last ones. */

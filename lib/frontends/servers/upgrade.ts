@@ -50,6 +50,7 @@ import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
 import { routingBlockers, routingNeed } from './routing-plan.js'
 import { serverError } from './ssh.js'
+import { memberBlockers } from './upgrade-members.js'
 import { degradedServices, holderOf, isVoter, ownHold, restartBlockers, restartedTasks, upgradeRank } from './upgrade-plan.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from './upgrade-routing.js'
 import {
@@ -210,14 +211,14 @@ async function describe(client: Client, due: readonly Job[], nodes: readonly Nod
   const all = client.namespace(allNamespaces)
   const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
   const servers = inUpgradeOrder(due, nodes).map(({ info, node, running, folder, source }) => {
-    const { target, current, unit } = info
+    const { target, current } = info
     const [installed, files] = [installedNode(info), outdatedFiles(info, folder)]
     const keepsNode = folder === current || source.from === installed?.path
     const changes = [
       ...(keepsNode ? [] : [`replace Node ${installed?.version ?? '?'} with ${describeNodeSource(source)}`]),
       ...(files.length === 0 ? [] : [`rewrite ${files.join(', ')}; the peer's flags stay`]),
     ]
-    const keepsTasks = unit?.expanded.flags.includes('--keep-tasks') === true
+    const keepsTasks = keepsTasksOn(info)
     const gap = keepsTasks && running.killMode === 'process' ? [] : ['its ports and routes close while the peer restarts']
     const step = `switch the ${node.leader ? 'leader' : node.role} ${node.name} from ${running.previous ?? current}, and restart its peer`
     return { target, steps: [step, ...changes, ...gap, ...restartedTasks(node.id, keepsTasks, tasks, services)] }
@@ -259,7 +260,10 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     const [job, ...rest] = inUpgradeOrder(left, (await client.nodes.list()).items) as [Job, ...Job[]]
     const { info, running, folder } = job
     if (needsRestart(job) && running.pid !== undefined)
-      await waitFor(job, 'gate', 'it cannot be stopped safely', upgradeGateMs, o, () => checkUpgradeGate(client, job, jobs))
+      await waitFor(job, 'gate', 'it cannot be stopped safely', upgradeGateMs, o, async () => [
+        ...(await checkUpgradeGate(client, job, jobs)),
+        ...(await checkMembers(client, job)),
+      ])
     const before = await services()
     reportProgress(o, `${info.target}: switching`)
     try {
@@ -299,6 +303,18 @@ async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Jo
   }
   const dials = (await Promise.all(jobs.filter((job) => job.node !== node).map(dialFrom))).flat()
   return restartBlockers({ next, nodes, status: await client.clusterStatus(), findings, dials })
+}
+
+function keepsTasksOn({ unit }: Job['info']): boolean {
+  return unit?.expanded.flags.includes('--keep-tasks') === true
+}
+
+async function checkMembers(client: Client, { node, info }: Job): Promise<string[]> {
+  const all = client.namespace(allNamespaces)
+  const { items: networks } = await all.networks.list()
+  if (!networks.some(({ routed }) => routed)) return []
+  const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
+  return memberBlockers(node.id, keepsTasksOn(info), { services, tasks, networks, nowMs: systemClock.wallMs() })
 }
 
 /**

@@ -17,7 +17,8 @@ export function isReported({ kind }: StorageLocation): boolean {
   return !unreported.includes(kind)
 }
 
-export function describeLocation({ kind, target, source }: StorageLocation): string {
+export function describeLocation({ kind, target, ...location }: StorageLocation): string {
+  const source = location.ownSource ?? location.source
   if (kind === 'anonymous' || kind === 'compose-anonymous') return `the anonymous volume at ${target}`
   return kind === 'process' || kind === 'unknown' || source.endsWith(` ${target}`) ? source : `${source} at ${target}`
 }

@@ -11,7 +11,7 @@ import { hasTemplate } from '../tasks/task-templates.js'
 import { copyPathOf } from './files.js'
 import type { BindMount, Mount, VolumeMount } from './mount.js'
 import { isWithin } from './transfer.js'
-import { dataOf, imagePathsOf, isOnNodeDisk, mountAround, type SlotData } from './volume.js'
+import { dataOf, fillForSlot, imagePathsOf, isOnNodeDisk, mountAround, type SlotData } from './volume.js'
 
 /** What kind of storage a task sees at a path. docs/reference/data-fates.md says what each operation does to each kind. */
 export type PlaceKind =
@@ -44,6 +44,8 @@ export interface StorageLocation {
   readonly target: string
   /** Names the data for messages, such as `the volume shop_db`. Two locations with equal descriptions show the same data. */
   readonly source: string
+  /** `source` with the templates filled in, if the location is that of one replica. */
+  readonly ownSource?: string
   /** Absent for a process's folder, and for a VOLUME of the image at which nothing is mounted. */
   readonly mount?: Mount
   /** Set if a binding records where the data is. */
@@ -61,8 +63,9 @@ const unknownTarget = '/…'
 export function storageLocationsOf(
   spec: ResolvedServiceSpec,
   declared: readonly string[] | 'unknown' = [],
-  { service, slot } = { service: 'new', slot: 1 },
+  replica?: { readonly service: string; readonly slot: number },
 ): readonly StorageLocation[] {
+  const { service, slot } = replica ?? { service: 'new', slot: 1 }
   const { mounts = [], files } = spec.task
   const imagePaths = declared === 'unknown' ? [] : imagePathsOf(declared, mounts)
   const mounted = mounts.flatMap((mount): StorageLocation[] => {
@@ -71,7 +74,9 @@ export function storageLocationsOf(
     const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
     // A plain anonymous volume at a VOLUME path is that VOLUME.
     if (imagePaths.includes(target)) return []
-    return [{ kind: kindOf(spec, mount, data), target, source: describeMountSource(mount), mount, ...(data && { data }) }]
+    const source = describeMountSource(mount)
+    const filled = replica && { ownSource: fillForSlot(source, spec, service, slot) }
+    return [{ kind: kindOf(spec, mount, data), target, source, mount, ...filled, ...(data && { data }) }]
   })
   const ofImage = imagePaths.map((target): StorageLocation => {
     // A VOLUME is `inner` if it lies inside a mount that keeps the task on its node.

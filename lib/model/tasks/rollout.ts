@@ -34,6 +34,8 @@ export interface Rollout {
   readonly deadlineAtMs?: number
   /** Since when no slot can be replaced. */
   readonly stuckSinceMs?: number
+  /** It only waits for a member of its group, which holds no dependent back. Needs the capability `memberGroups`. */
+  readonly awaitsMember?: boolean
   /** What the rollout waits for, or why it is paused. Empty otherwise. */
   readonly reason: string
   /** The id of the task that paused the rollout or caused its rollback. */
@@ -71,7 +73,16 @@ export interface RollbackCause extends Pick<Rollback, 'to' | 'failure'> {
 /** The leader's update of a rollout. `failed` lists only the slots that have failed since the last step. */
 export type RolloutStep = Pick<
   Rollout,
-  'specVersion' | 'phase' | 'done' | 'total' | 'failed' | 'deadlineAtMs' | 'stuckSinceMs' | 'reason' | 'failedTask'
+  | 'specVersion'
+  | 'phase'
+  | 'done'
+  | 'total'
+  | 'failed'
+  | 'deadlineAtMs'
+  | 'stuckSinceMs'
+  | 'awaitsMember'
+  | 'reason'
+  | 'failedTask'
 >
 
 /** The first spec version that had the rollout's spec. A restart raises the version, but supersedes nothing. */

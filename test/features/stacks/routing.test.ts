@@ -68,6 +68,7 @@ t.test('overlay and dnsrr get a hint until routing is explicitly turned on or of
   t.match(await hints(threeReplicas('nats'), { default: { external: true, name: 'bus' } }), /network create --routed$/)
   t.equal(await hints(threeReplicas('nats', dnsrr), { default: { driver: 'overlay', 'x-skein-routed': false } }), '')
   t.match(await hints(threeReplicas('nats'), {}, ['shop_default']), /set `deploy.endpoint_mode: dnsrr`$/)
+  t.equal(await hints(threeReplicas('nats', { hostname: 'nats-{{.Task.Slot}}' }), {}, ['shop_default']), '')
   t.equal(await hints(threeReplicas('nats', dnsrr), { default: { driver: 'overlay' } }, ['shop_default']), '')
 })
 

@@ -4,6 +4,7 @@
  * unsafe), and a "dial" is a test connection between two nodes.
  */
 import t from 'tap'
+import { memberBlockers } from '../../../lib/frontends/servers/upgrade-members.js'
 import {
   degradedServices,
   holderOf,
@@ -126,4 +127,30 @@ t.test('after a restart, the upgrade waits only for as many tasks as were servin
     [web(1, 1, { job: {} }), web(1, 0)],
   ] as const)
     t.same(degradedServices(before, now), [])
+})
+
+t.test('a restart that stops a member waits until the other members work', async (t) => {
+  const spec = { name: 'db', mode: { replicas: 3 }, task: { image: 'etcd', networks: ['net'] } }
+  const task = (slot: number, more = {}) => ({
+    ...{ service: 'db', slot, node: `n${slot}`, image: 'etcd', desired: 'running', observed: 'running', why: '' },
+    ...{ updatedAt: new Date(0), ...more },
+  })
+  const blockers = (node: string, third: object, { keepsTasks = false, more = {} } = {}) => {
+    const [services, networks] = [
+      [{ id: 'db', name: 'db', desired: 3, spec: { ...spec, ...more } }],
+      [{ name: 'net', routed: true }],
+    ]
+    return memberBlockers(node, keepsTasks, {
+      services,
+      networks,
+      tasks: [task(1), task(2), task(3, third)],
+      nowMs: 60_000,
+    } as never)
+  }
+  t.strictSame(blockers('n1', {}), [])
+  for (const third of [{ observed: 'starting' }, { away: true }, { updatedAt: new Date(59_000) }])
+    t.match(blockers('n1', third), [/a member of db does not work; .*x-skein-min-running/])
+  t.strictSame(blockers('n3', { observed: 'starting' }), [], 'the member that is down may restart')
+  t.strictSame(blockers('n1', { away: true }, { keepsTasks: true }), [], 'containers stay')
+  t.strictSame(blockers('n1', { away: true }, { more: { availability: { minRunning: 0 } } }), [])
 })

@@ -36,6 +36,7 @@ import {
   redeployOps,
   rejectUpdateOverBudget,
   retryFailedOps,
+  scaleDownWarnings,
   startOps,
   wakeOps,
 } from '../../orchestrator/index.js'
@@ -59,6 +60,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const find = (ref: string, visibility: Visibility): ServiceRecord => findService(namespaceView(view(), visibility), ref)
   const present = (ref: string, visibility: Visibility): Service => presentService(view(), find(ref, visibility))
+  const ofScaleDown = (id: string, visibility: Visibility) => scaleDownWarnings(view(), find(id, visibility), store.time.peek())
   return {
     'services.create': async ({ spec: inputSpec }, context) => {
       const id = idFrom(context.requestId)
@@ -115,7 +117,11 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const early = bypassed.map(
         (name) => `${spec.name} is updated without waiting for the migration ${name}, which has not succeeded`,
       )
-      return withWarnings(present(record.id, context), [...openPortWarnings(record.spec, spec), ...early])
+      return withWarnings(present(record.id, context), [
+        ...openPortWarnings(record.spec, spec),
+        ...early,
+        ...ofScaleDown(record.id, context),
+      ])
     },
     'services.restart': async ({ ref }, context) => {
       const service = find(ref, context)
@@ -153,7 +159,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     'services.scale': async ({ ref, replicas }, context) => {
       const { id } = find(ref, context)
       await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
-      return present(id, context)
+      return withWarnings(present(id, context), ofScaleDown(id, context))
     },
     // The node `ref` asks to start a service that is scaled to zero.
     'services.wake': async ({ ref, service }, context) => {

@@ -11,6 +11,7 @@ import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'
 import { movesAllowed, orderAcrossNodes, policyOf, type RolloutPolicy } from '../rollout/policy.js'
+import { followsMemberRule } from '../stops/members.js'
 import { TaskFreshness } from '../update.js'
 
 export interface RebalanceBlocker {
@@ -35,7 +36,9 @@ export interface RebalanceLimits {
 const waveMax = 250
 
 export function paceOf(view: StoreView, service: Service, spec: ResolvedServiceSpec): RebalanceLimits {
-  const policy = { ...policyOf(view, service, spec), order: orderAcrossNodes(service, spec) }
+  // Only a stop-first move asks the rule for members.
+  const order = followsMemberRule(view, service) ? 'stop-first' : orderAcrossNodes(service, spec)
+  const policy = { ...policyOf(view, service, spec), order }
   let serving = 0
   for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
     if (view.node(node)?.state !== 'down') serving += steady.size

@@ -19,6 +19,7 @@ import { placementBlocker, summaryOf } from '../../../scheduler/index.js'
 import type { NodeSilence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
+import { type MemberWait, membersOf } from '../stops/members.js'
 import { taskTier } from '../stops/task-ranking.js'
 import { isLeftUnhealthy } from '../task-predicates.js'
 import type { CanaryDecision } from './canary-decision.js'
@@ -79,11 +80,13 @@ export function decideRollout(
     return recordStep(context, rollout, { ...step, reason: legacyServiceText({ code: 'rollout-untried' }) })
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
     return recordStep(context, rollout, { ...step, reason: 'no node is ready' })
+  const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
+  const member = hasMoves || (canary !== undefined && canary.type !== 'stuck') ? undefined : memberWaitOf(context, summary)
+  if (member !== undefined) return awaitMember(context, rollout, step, member)
   if (canary !== undefined && gate.state === 'open')
     return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, summary, canary)
   if (gate.state === 'wait' && gate.canaryOf !== undefined && isDownOnSuperseded(context))
     return runProgressDeadline(context, rollout, step, { reason: `${gate.reason}, and no task works meanwhile` })
-  const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   // While something is in progress that ends by itself or has its own deadline, only record what the rollout waits for.
   if (gate.state === 'wait' ? !gate.isStuck : (summary.isMoving && !isOnlyLooping(context, summary)) || hasMoves) {
     const { waitingForData: task, unresponsive } = summary
@@ -100,6 +103,23 @@ export function decideRollout(
     return recordStep(context, rollout, { ...step, reason: gate.reason, stuckSinceMs: rollout.stuckSinceMs ?? context.nowMs })
   if (gate.state === 'wait') return runProgressDeadline(context, rollout, step, gate)
   return handleBlocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
+}
+
+/** The wait for a member of the service's group, unless one of the rollout's own tasks is still on trial. */
+function memberWaitOf({ gate, ranking }: RolloutContext, summary: SlotSummary): MemberWait | undefined {
+  const members = membersOf(ranking)
+  const isOnTrial = summary.settling + summary.failedAgain.size > 0 || (summary.deadlineAtMs ?? summary.unready) !== undefined
+  if (members === undefined || isOnTrial) return undefined
+  return gate.state === 'wait' ? members.waitForAnyOf(gate.blockedBy ?? []) : (summary.memberWait ?? members.waitForHost)
+}
+
+/** That wait is not the version's fault, so it has no deadline. If it may last, dependents go on while the group works. */
+function awaitMember(context: RolloutContext, rollout: Rollout, step: RolloutStep, wait: MemberWait): RolloutDecision {
+  const awaitsMember = wait.isLasting && membersOf(context.ranking)?.anyWorks
+  return {
+    ...recordStep(context, rollout, { ...step, reason: wait.reason, ...(awaitsMember && { awaitsMember }) }),
+    wakeAtMs: wait.untilMs,
+  }
 }
 
 /**
@@ -141,7 +161,8 @@ function followCanary(
   decision: CanaryDecision,
 ): RolloutDecision {
   if (decision.type === 'failed') return halt(context, step, decision.failure)
-  if (decision.type === 'waits') return recordStep(context, rollout, { ...step, reason: summary.unobserved ?? decision.reason })
+  if (decision.type === 'waits')
+    return recordStep(context, rollout, { ...step, reason: summary.memberWait?.reason ?? summary.unobserved ?? decision.reason })
   // `doubted`: the evidence does not suffice for a promotion.
   if (decision.type === 'doubted') return runProgressDeadline(context, rollout, step, decision.failure)
   if (decision.type === 'stuck') return handleBlocked(context, rollout, step, summary, unreadyIn(context, decision.task))
@@ -189,7 +210,7 @@ function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed
 
 /** Stores the rollout's new status, unless it is unchanged. */
 function recordStep({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutDecision {
-  const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs'] as const
+  const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs', 'awaitsMember'] as const
   const isKnown = step.failed.length === 0 && keys.every((key) => step[key] === rollout[key])
   return { ops: isKnown ? [] : [{ op: 'rollout.step', id: service.id, step }], wakeAtMs: step.deadlineAtMs, isHalted: false }
 }

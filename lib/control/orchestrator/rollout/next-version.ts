@@ -134,14 +134,18 @@ export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
 
 /**
  * While the new version is being tried in other slots, returns the good version that this slot already has. A slot that a
- * superseded rollout has left on an unproven version returns to the last good one, unless it has data. Otherwise undefined.
+ * superseded rollout has left on an unproven version returns to the last good one. If it has data, its own
+ * version gets a second attempt instead. Otherwise undefined.
  */
 function versionDuringTrial(context: RolloutContext, slot: number, tasks: readonly Task[]): number | undefined {
   const { view, trial, freshness, ranking } = context
   const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, tasks)
   if (holder === undefined || freshness.isCurrent(holder)) return undefined
   if (ranking.isGood(holder.specVersion)) return holder.specVersion
-  return trial?.isActive && !hasData(context, holder) ? lastGood(context.service.kept)?.specVersion : undefined
+  if (!trial?.isActive) return undefined
+  if (!hasData(context, holder)) return lastGood(context.service.kept)?.specVersion
+  const crashes = tasks.filter((task) => task.specVersion === holder.specVersion && endedByOwnFault(task))
+  return crashes.length === 1 ? holder.specVersion : undefined
 }
 
 function hasData({ view, service }: RolloutContext, { specVersion }: Task): boolean {

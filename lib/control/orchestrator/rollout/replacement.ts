@@ -14,15 +14,16 @@ import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/que
 import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
 import { evaluateStops, inStopOrder } from '../stops/evaluate-stops.js'
+import { membersOf } from '../stops/members.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
 import { awaitsNetwork, isHeld, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
-import { versionForMove } from './next-version.js'
+import { versionFor, versionForMove } from './next-version.js'
 import { movesAllowed, orderAcrossNodes, overlapMs, stopsAllowed, updatesAllowed } from './policy.js'
 import { type RestingSlots, restingOutdated } from './resting.js'
-import type { SlotReplacement, SlotSummary } from './slot-summary.js'
+import type { ServingSlot, SlotReplacement, SlotSummary } from './slot-summary.js'
 
 export interface ReplacementPlan {
   /** Slots that get a successor. With `startsFirst`, it starts beside the task whatever the policy's order. */
@@ -51,10 +52,36 @@ export function nextMoves(context: RolloutContext, summary: SlotSummary, resting
   // `evaluateStops`, which spares the tasks that the service cannot do without, reads the tables. They do not have this plan's
   // stops yet.
   const interrupted = stranded.length > 0 ? [] : interruptedTasks(context, summary, { isFull })
-  const begun = [...beginMoves(context, summary, { isFull }), ...beginUpdates(context, summary, resting)]
+  const down = isHeld(context) ? [] : downMembers(context, summary)
+  const due = [...beginMoves(context, summary, { isFull }), ...beginUpdates(context, summary, resting)]
+  const begun = due.filter(
+    (each) => !down.some(({ slot }) => slot === each.slotState.slot.number) && mayBegin(context, summary, each),
+  )
   // Outdated tasks that do not run (`idle`) are replaced at once, unless a pause, a dependency or a canary holds the update.
-  const replaced = isHeld(context) ? [] : summary.idle.filter((task) => freshness.canReplace(task))
+  const replaced = isHeld(context) ? [] : [...summary.idle.filter((task) => freshness.canReplace(task)), ...down]
   return { begun, stopped: [...summary.overdue, ...relieved, ...stranded, ...interrupted], stranded, replaced }
+}
+
+/** A member's start-first successor takes its place without a later check, so the rule for members applies when it begins. */
+function mayBegin(
+  context: RolloutContext,
+  summary: SlotSummary,
+  { slotState, startsFirst }: ReplacementPlan['begun'][number],
+): boolean {
+  const [{ ranking, policy }, { occupancy }] = [context, slotState]
+  if (membersOf(ranking) === undefined || policy.order !== 'start-first' || startsFirst || occupancy.state !== 'filled')
+    return true
+  const { member } = evaluateStops(ranking, [occupancy.task], 'replace')
+  summary.recordMemberWait(member)
+  return member === undefined
+}
+
+/** The outdated members that run, but do not work. The new version may need several of them before it can get ready. */
+function downMembers(context: RolloutContext, { outdated }: SlotSummary): readonly Task[] {
+  const [{ service, freshness }, members] = [context, membersOf(context.ranking)]
+  const isDue = ({ slotState, task }: ServingSlot): boolean =>
+    members?.isDown(task) === true && versionFor(context, slotState.slot) === service.specVersion && freshness.canReplace(task)
+  return outdated.filter(isDue).map(({ task }) => task)
 }
 
 /** True if the successor has run for long enough to take over. */
@@ -81,7 +108,9 @@ function strandedTasks({ view, policy, ranking }: RolloutContext, summary: SlotS
   // Tasks that are finishing their connections free their capacity by `drainedAtMs`.
   if (all.length > 0 && summary.waitsUntil(summary.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
-  const going = new Set(evaluateStops(ranking, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
+  const decision = evaluateStops(ranking, due, 'replace')
+  summary.recordMemberWait(decision.member)
+  const going = new Set(decision.going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
   for (const task of all) if (!going.has(task)) summary.waitsUntil(drainOf(task)?.untilMs ?? 0)
   summary.serving -= going.size
   return [...going]
@@ -117,7 +146,8 @@ function interruptedTasks(
   const due = [...prepared, ...(canWait ? [] : withoutCapacity.filter(needsItsCapacity))]
     .filter((each) => !awaitsTrial(context, summary, each))
     .map(({ task }) => task)
-  const paced = inStopOrder(context.ranking, due).slice(0, stopsAllowed(policy, summary))
+  const [allowed, members] = [stopsAllowed(policy, summary), membersOf(context.ranking)]
+  const paced = inStopOrder(context.ranking, due).filter((task, at) => at < allowed || members?.isDown(task))
   const decision = evaluateStops(context.ranking, paced, 'replace')
   const { going: tasks, spared } = decision
   summary.recordSpared(decision)

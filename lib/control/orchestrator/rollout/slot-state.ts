@@ -4,6 +4,7 @@
 import type { Task } from '../../../model/tasks/task.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
 import { occupancyOf, type Slot, viableTasks } from '../slots.js'
+import { membersOf } from '../stops/members.js'
 import { taskTier } from '../stops/task-ranking.js'
 import { isServing, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
@@ -34,9 +35,17 @@ export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState 
   // A successor that is left out of the result is no longer wanted, and will be stopped.
   if (movesBeforeUpdate(context, incumbent, successor)) return { slot, occupancy }
   if (isSuccessorWanted(context, incumbent, successor)) return { slot, occupancy, successor }
+  // A member that is seen to run must not give way to one that may be dead.
+  const { ranking } = context
+  if (
+    ranking.works(incumbent, taskTier.doubtful) === 'unknown' &&
+    ranking.works(successor, taskTier.doubtful) === 'yes' &&
+    membersOf(ranking)
+  )
+    return slotState
   // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
   const isFormerCanary = incumbent.specVersion > successor.specVersion && !context.freshness.isCurrent(incumbent)
-  if (isFormerCanary && context.ranking.of(successor) === taskTier.good) return slotState
+  if (isFormerCanary && ranking.of(successor) === taskTier.good) return slotState
   // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
   return context.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion
     ? slotState

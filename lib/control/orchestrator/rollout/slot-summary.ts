@@ -18,6 +18,7 @@ import { drainsOutsideSlot } from '../draining.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import type { StopDecision } from '../stops/evaluate-stops.js'
+import type { MemberWait } from '../stops/members.js'
 import { waitText } from '../stops/uncertainty.js'
 import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
@@ -80,6 +81,8 @@ export class SlotSummary implements PolicyCounts {
   unresponsive: string | undefined
   /** A message that names the unknown task for which the rollout is waiting. */
   unobserved: string | undefined
+  /** Set if a task may not stop until another member of the service's group works. */
+  memberWait: MemberWait | undefined
   /** Why a task may not make way for its successor. */
   stopBlocker: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
@@ -173,11 +176,17 @@ export class SlotSummary implements PolicyCounts {
   }
 
   /** Records that a task may not make way for its successor. It may once an unknown task reports, or a rebooting host is back. */
-  recordSpared({ reason, awaited }: StopDecision): void {
+  recordSpared({ reason, awaited, member }: StopDecision): void {
+    this.recordMemberWait(member)
     this.stopBlocker = reason
     if (reason === undefined || (awaited !== undefined && this.recordUnknown(awaited)) || this.#rebooting === undefined) return
     this.wakeAtMs = earlier(this.wakeAtMs, this.#context.ranking.rebootEndMs(this.#rebooting))
     this.unobserved ??= `waits for ${nameOf(this.#context, this.#rebooting)}, whose host is rebooting`
+  }
+
+  recordMemberWait(wait: MemberWait | undefined): void {
+    this.memberWait ??= wait
+    this.wakeAtMs = earlier(this.wakeAtMs, wait?.untilMs)
   }
 
   #awaitsUnknown(task: Task): boolean {

@@ -15,6 +15,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
 import { lacksNode, lastPlaced, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { holderOf, viableTasks } from '../slots.js'
+import { membersOf } from '../stops/members.js'
 import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext, type VersionTrial } from './context.js'
 import { placementMs } from './policy.js'
@@ -53,7 +54,7 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
       return
     }
     if (holdsUnprovenVersion(context, tasks) || isAboutToTry(context, tasks)) preferred.push(slot)
-    if (isDownOnOldVersion(view, rollout, tasks) && (slot === lowest || !wasInterrupted(context, tasks))) {
+    if (isDownOnOldVersion(context, rollout, tasks) && (slot === lowest || !wasInterrupted(context, tasks))) {
       candidates.push(slot)
       isLooping ||= !preferred.includes(slot) && tasks.slice(-3).filter(endedByOwnFault).length > 1
     }
@@ -121,8 +122,9 @@ function isAboutToTry({ service }: RolloutContext, tasks: readonly Task[]): bool
   return last?.specVersion === service.specVersion && last.desired === 'running' && tasks.some(isServing)
 }
 
-function isDownOnOldVersion(view: StoreView, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
-  return tasks.some((task) => task.specVersion < specVersion) && !viableTasks(view, tasks).some(isServing)
+function isDownOnOldVersion({ view, ranking }: RolloutContext, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
+  const works = (task: Task): boolean => isServing(task) && !membersOf(ranking)?.isDown(task)
+  return tasks.some((task) => task.specVersion < specVersion) && !viableTasks(view, tasks).some(works)
 }
 
 /** True if the slot is down because of its node or a stop. That can hit all slots at once, and says nothing about their version. */

@@ -1,7 +1,7 @@
 /**
  * Decides which running tasks may be stopped voluntarily although no replacement runs yet, much like a Kubernetes disruption
  * budget. Rollouts, drains, rebalances, volume moves and the autoscaler all ask here, and their own policies only set the pace. A
- * task is unknown if its node cannot currently confirm whether it works.
+ * task is unknown if its node cannot currently confirm whether it works. `members.ts` has the rule for clustered software.
  */
 
 import { isUnderWay } from '../../../model/tasks/rollout.js'
@@ -9,6 +9,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { desiredOf } from '../global.js'
 import { isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
+import { type Members, type MemberWait, membersOf } from './members.js'
 import { type TaskRanking, taskTier } from './task-ranking.js'
 import { waitText } from './uncertainty.js'
 
@@ -20,6 +21,8 @@ export interface StopDecision {
   readonly reason: string | undefined
   /** An unknown task that keeps the spared tasks from stopping. */
   readonly awaited?: Task | undefined
+  /** Set if `reason` is the wait for another member of the service's group. */
+  readonly member?: MemberWait | undefined
   /** `availability.minRunning` does not let all candidates go, even if every unknown task works. */
   readonly isOverBudget: boolean
 }
@@ -30,6 +33,8 @@ export interface StopDecision {
  */
 export function evaluateStops(ranking: TaskRanking, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopDecision {
   const { spec, policy } = ranking
+  const members = purpose === 'replace' ? membersOf(ranking) : undefined
+  if (members !== undefined) return evaluateMembers(ranking, members, candidates)
   const ranked = inStopOrder(ranking, candidates)
   const best = ranked.at(-1)
   if (best === undefined) return { going: [], spared: [], reason: undefined, isOverBudget: false }
@@ -68,6 +73,21 @@ export function evaluateStops(ranking: TaskRanking, candidates: readonly Task[],
       return { going, spared, reason: `${reason}; ${waitText(ranking.view, task, uncertainty)}`, awaited: task, isOverBudget }
   }
   return { going, spared, reason, isOverBudget }
+}
+
+function evaluateMembers(ranking: TaskRanking, members: Members, candidates: readonly Task[]): StopDecision {
+  const [going, spared]: [Task[], Task[]] = [[], []]
+  let member: MemberWait | undefined
+  for (const task of inStopOrder(ranking, candidates)) {
+    const wait = members.waitOf(task)
+    member ??= wait
+    if (wait !== undefined) spared.push(task)
+    else {
+      going.push(task)
+      members.recordStop(task)
+    }
+  }
+  return { going, spared, reason: member?.reason, member, isOverBudget: false }
 }
 
 /**

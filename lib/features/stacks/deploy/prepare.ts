@@ -36,6 +36,7 @@ import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
 import { readMemory, rejectWithoutMemory } from '../memory.js'
 import { newContainerNotes, routedContainerWarnings } from '../mode/new-containers.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
+import { groupNotes } from '../routing/group-notes.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { rejectNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
@@ -163,6 +164,8 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     ...(await admitSecondWriters(flow, secondWriters(services.create, orphans), o)),
   ]
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []
+  const updated = o.isPlan ? undefined : services.update.map(({ spec }) => spec.name)
+  const ofGroups = await groupNotes(flow, [...stack.services, ...others], routed, updated)
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {
     ...applied,
@@ -178,6 +181,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...stack.services.flatMap(downtimeNotes),
       ...newContainerNotes(services.update, o),
       ...routedContainerWarnings(written.services, routed),
+      ...ofGroups,
       ...periodicNotes(services),
       ...stopped.remarks,
       ...orphanNotes(orphans),

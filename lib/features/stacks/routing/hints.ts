@@ -3,12 +3,14 @@
  * stacks that may fail silently without it. It also suggests `dnsrr` to clustered servers that are already on one.
  */
 
+import { clusteredServerOf } from '../../../model/routed/clustered-servers.js'
+import { hasSeveralMembers, mayHaveReplicas } from '../../../model/routed/groups.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { hasTemplate } from '../../../model/tasks/task-templates.js'
 import { hasOwnAddress } from '../../../model/traffic/port.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
-import { clusteredServerOf } from './clustered-servers.js'
 
 export interface RoutingHint extends Remark {
   /** False if the hint already applied to the deployed services. */
@@ -37,7 +39,7 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
   const warned: ServiceSpec[] = []
   for (const [server, members] of clustersOf(containers, stack.name)) {
     const isNew = !maySpanNodes(before(members))
-    const proxied = members.filter((spec) => isRouted(spec) && !isDnsrr(spec))
+    const proxied = members.filter((spec) => isRouted(spec) && !isDnsrr(spec) && !hasOwnHostNames(spec))
     if (members.some(isUndecided)) {
       const summary = `the members of ${server} exchange their addresses, which work only within one node on this network`
       add('warning', `${namesOf(members)}: ${summary}; ${hintFor(members)}`, isNew)
@@ -94,11 +96,16 @@ function clustersOf(specs: readonly ServiceSpec[], stack: string): (readonly [st
 }
 
 export function maySpanNodes(members: readonly ServiceSpec[]): boolean {
-  const hasReplicas = ({ mode, autoscale }: ServiceSpec) => mode === 'global' || (autoscale?.max ?? mode?.replicas ?? 1) > 1
   const pins = new Set(
     members.map(({ placement }) => placement?.constraints?.find((each) => /^node\.(?:id|name|hostname) *==/.test(each))),
   )
-  return (members.length > 1 || members.some(hasReplicas)) && (pins.size > 1 || pins.has(undefined))
+  return hasSeveralMembers(members) && (pins.size > 1 || pins.has(undefined))
+}
+
+/** True if each replica has a host name of its own, by which the other members can reach it. */
+function hasOwnHostNames(spec: ServiceSpec): boolean {
+  const { hostname } = spec.task.container ?? {}
+  return hostname !== undefined && (hasTemplate(hostname) || !mayHaveReplicas(spec))
 }
 
 function isDnsrr({ endpointMode }: ServiceSpec): boolean {

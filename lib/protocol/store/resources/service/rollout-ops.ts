@@ -8,7 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
-import { array, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { array, boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { levelFor, supports } from '../../../../model/capabilities.js'
 import { levelOf } from '../../../../model/level.js'
 import { ensuredAfterRollback } from '../../../../model/spec/ensure.js'
@@ -46,6 +46,7 @@ const rolloutStep = object({
   failed: array(natural),
   deadlineAtMs: optional(number),
   stuckSinceMs: optional(number),
+  awaitsMember: optional(boolean),
   reason: string,
   failedTask: optional(string),
 })
@@ -78,19 +79,23 @@ export const rolloutOps = {
     if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, arrived: tasks } })
   }),
   /** `id` is the service's id. Skips a step of a rollout that was paused or superseded after the step was planned. */
-  'rollout.step': operation({ level: 3, fields: { id: string, step: rolloutStep } }, (draft, { id, step }) => {
-    const service = draft.tables.service(id)
-    if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
-    const was = withoutDeadline(service.rollout)
-    const known = new Set(was.failed)
-    writeRollout(draft, service, {
-      ...was,
-      ...step,
-      phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
-      failed: [...new Set([...known, ...step.failed])],
-      failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
-    })
-  }),
+  'rollout.step': operation(
+    { level: 3, fields: { id: string, step: rolloutStep } },
+    (draft, { id, step }) => {
+      const service = draft.tables.service(id)
+      if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
+      const was = withoutDeadline(service.rollout)
+      const known = new Set(was.failed)
+      writeRollout(draft, service, {
+        ...was,
+        ...step,
+        phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
+        failed: [...new Set([...known, ...step.failed])],
+        failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
+      })
+    },
+    ({ step }) => (step.awaitsMember ? { what: 'the wait for a member', level: levelFor('memberGroups') } : undefined),
+  ),
   /**
    * Records the slots that are updated first, to try the version until it has passed in one of them. Skips a rollout that was
    * superseded meanwhile.
@@ -254,7 +259,7 @@ function newestVersions(versions: readonly RetainedVersion[]): readonly Retained
   return versions.filter((version, index) => version === good || index >= versions.length - retainedVersionsMax)
 }
 
-function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rest }: Rollout): Rollout {
+function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, awaitsMember: _member, ...rest }: Rollout): Rollout {
   return rest
 }
 

@@ -154,7 +154,7 @@ function cancelledRun({ spec, runs = [], restartedVersion }: Service, atMs: numb
 function frozenRollout({ tables, atMs }: StoreDraft, was: Service): Partial<Service> {
   if (was.rollout === undefined)
     return !was.spec.mode?.job && verdictOnReplaced(tables, was, atMs) === 'good' ? { provenVersion: was.specVersion } : {}
-  const { deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rollout } = was.rollout
+  const { deadlineAtMs: _deadline, stuckSinceMs: _stuck, awaitsMember: _member, ...rollout } = was.rollout
   return { rollout }
 }
 

@@ -1,9 +1,9 @@
 /**
  * Recognises well-known clustered servers, such as Kafka or etcd, from a service's spec. Their members exchange their own IP
- * addresses, so a deploy warns if those would not be reachable across nodes.
+ * addresses, so a deploy warns if those would not be reachable across nodes. They also need a majority.
  */
 
-import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { ServiceSpec } from '../spec/service.js'
 
 interface ClusteredServer {
   /** The names of its images and programs, without a registry, path or tag. */
@@ -46,10 +46,14 @@ const prefix = /^(?:exec|env|do|then|tini|dumb-init|python3?|-.*|\w+=.*|.*entryp
 const userSwitch = /\b(?:gosu|su-exec|setuidgid|su|chpst -u) \S+/g
 
 /** The name of the server that the service is a member of, or undefined. */
-export function clusteredServerOf({ name, mode, task }: ServiceSpec, stack: string): string | undefined {
-  if (mode?.job !== undefined || helperName.test(name.slice(stack.length + 1))) return undefined
+export function clusteredServerOf({ name, mode, task }: ServiceSpec, stack: string | undefined): string | undefined {
+  if (mode?.job !== undefined || helperName.test(stack === undefined ? name : name.slice(stack.length + 1))) return undefined
   const { image = '', command = [], container, env = {}, mounts = [] } = task
-  const script = [...(container?.entrypoint ?? []), ...command].join(' ')
+  const words = [...(container?.entrypoint ?? []), ...command]
+  // The word after a shell's script is its `$0`, as in `sh -c 'prepare; exec "$0" "$@"' mongod`.
+  const script = words
+    .map((word, at) => (/^-\w*c$/.test(words[at - 2] ?? '') && words[at - 3]?.endsWith('sh') ? `; ${word}` : word))
+    .join(' ')
   // Spilo's images end in the version of PostgreSQL.
   const names = [lastPart(image).replace(/(?:-\d+)?(?:[:@].*)?$/, ''), ...programsIn(script)]
   const variables = Object.entries(env).map((pair) => pair.join('='))

@@ -1,0 +1,219 @@
+/**
+ * The rule for the members of a group (see `model/routed/groups`): a planned stop takes a working member only while all others
+ * work. A member is one slot (replica) of one of the group's services.
+ */
+
+import { supports } from '../../../model/capabilities.js'
+import { groupKeyOf, hasSeveralMembers, memberOverride } from '../../../model/routed/groups.js'
+import { isFailing } from '../../../model/spec/health.js'
+import type { Service } from '../../../model/spec/service.js'
+import { isUnderWay, trialFromMs } from '../../../model/tasks/rollout.js'
+import type { Task } from '../../../model/tasks/task.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
+import { routedNetworksOf } from '../../../protocol/store/resources/routed/queries.js'
+import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
+import type { StoreView } from '../../../protocol/store/view.js'
+import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-predicates.js'
+import { TaskRanking, taskTier } from './task-ranking.js'
+
+/** After a member's stop, the others may fail their checks for this long while they elect a leader. */
+const electionMs = 15_000
+const reactionMs = 2_000
+
+interface Member {
+  readonly service: Service
+  readonly slot: number
+  readonly state: 'working' | 'unknown' | 'down'
+  /** Completes the member's name to a sentence that says why it does not work. */
+  readonly why?: string
+  /** It is down, and nothing under way will bring it up. */
+  readonly isStranded?: boolean
+  /** Its host or engine is to blame, and not its version. */
+  readonly isAway?: boolean
+  /** Its service's rollout is replacing it, and has a deadline for that. */
+  readonly isUpdated: boolean
+  /** When its state changes by itself. */
+  readonly untilMs?: number
+}
+
+export interface MemberWait {
+  readonly reason: string
+  readonly untilMs: number | undefined
+  /** Nothing under way is certain to end the wait. */
+  readonly isLasting: boolean
+}
+
+/** True if the service's replicas are members, unless there is only one. */
+export function mayBeMember(view: StoreView, service: Service): boolean {
+  if (!view.hasRoutedNetworks || !supports(view.cluster, 'memberGroups')) return false
+  return isRouted(view, service.id, service) && groupKeyOf(service.spec) !== undefined
+}
+
+/** The services of this one's group, or undefined if it is in none. */
+export function groupOf(view: StoreView, service: Service): readonly Service[] | undefined {
+  if (!mayBeMember(view, service)) return undefined
+  const key = groupKeyOf(service.spec)
+  const all = key === service.spec.name ? [service] : [...view.servicesIn(namespaceOf(service))]
+  const group = all.filter((each) => groupKeyOf(each.spec) === key && isRouted(view, each.id, each))
+  return hasSeveralMembers(group.map(({ spec }) => spec)) ? group : undefined
+}
+
+/** True if the rule applies to the service's own stops. An explicit budget replaces it. */
+export function followsMemberRule(view: StoreView, service: Service): boolean {
+  return service.spec.availability === undefined && groupOf(view, service) !== undefined
+}
+
+const byRanking = new WeakMap<TaskRanking, Members | undefined>()
+
+/** Undefined unless the ranked service follows the rule. */
+export function membersOf(ranking: TaskRanking): Members | undefined {
+  const { view, service } = ranking
+  if (!view.hasRoutedNetworks) return undefined
+  if (!byRanking.has(ranking)) byRanking.set(ranking, followsMemberRule(view, service) ? new Members(ranking) : undefined)
+  return byRanking.get(ranking)
+}
+
+function isRouted(view: StoreView, service: string, { specVersion }: { readonly specVersion: number }): boolean {
+  return routedNetworksOf(view, view.spec(service, specVersion)?.task).length > 0
+}
+
+/** The members of a group during one plan. It remembers the stops that it allows, which the tables do not have yet. */
+export class Members {
+  readonly #ranking: TaskRanking
+  #members: readonly Member[]
+
+  constructor(own: TaskRanking) {
+    const { view, service, nowMs, reports } = own
+    const rankings = (groupOf(view, service) ?? []).map((each) =>
+      each.id === service.id ? own : new TaskRanking(view, each, nowMs, reports),
+    )
+    const slots = rankings.flatMap((ranking) => [...tasksBySlot(ranking)].map(([slot, tasks]) => ({ ranking, slot, tasks })))
+    const stops = slots.flatMap(({ tasks }) => (tasks.some(isServing) ? [] : (tasks.findLast(wasStopped)?.stopAtMs ?? [])))
+    const electedAtMs = stops.length === 0 ? 0 : stops.reduce((a, b) => Math.min(a, b)) + electionMs
+    this.#ranking = own
+    this.#members = slots.map(({ ranking, slot, tasks }) => ({
+      service: ranking.service,
+      slot,
+      isUpdated: isUpdated(ranking.service, tasks),
+      ...stateOf(ranking, tasks, electedAtMs),
+    }))
+  }
+
+  get anyWorks(): boolean {
+    return this.#members.some(({ state }) => state === 'working')
+  }
+
+  isDown({ slot }: Pick<Task, 'slot'>): boolean {
+    return this.#own(slot)?.state === 'down'
+  }
+
+  /** Why the task must not stop now, if there is a reason. */
+  waitOf(task: Task): MemberWait | undefined {
+    const own = this.#own(task.slot)
+    // A task from before the network was routed cannot reach the other members.
+    if (own === undefined || own.state === 'down' || !isRouted(this.#ranking.view, task.service, task)) return undefined
+    const others = this.#members.filter((each) => each !== own)
+    const missing = others.filter(({ state }) => state !== 'working')
+    if (2 * missing.filter(({ state }) => state === 'down').length <= this.#members.length) return waitFor(missing)
+    // The majority is lost, and the update may be what restores it.
+    return missing.length < others.length ? undefined : waitFor(missing.filter(({ isStranded }) => !isStranded))
+  }
+
+  recordStop({ slot }: Task): void {
+    const own = this.#own(slot)
+    this.#members = this.#members.map((each) =>
+      each === own ? { ...each, state: 'down', why: 'is being replaced', isUpdated: true } : each,
+    )
+  }
+
+  /** The wait for a member of these services that does not work. */
+  waitForAnyOf(names: readonly string[]): MemberWait | undefined {
+    return waitFor(this.#members.filter(({ state, service }) => state !== 'working' && names.includes(service.spec.name)))
+  }
+
+  /** The wait for one of the service's own members whose host or engine is away. */
+  get waitForHost(): MemberWait | undefined {
+    return waitFor(this.#members.filter(({ isAway, service }) => isAway && service.id === this.#ranking.service.id))
+  }
+
+  #own(slot: number): Member | undefined {
+    return this.#members.find((each) => each.service.id === this.#ranking.service.id && each.slot === slot)
+  }
+}
+
+/** Names a member that may take long, if there is one. */
+function waitFor(missing: readonly Member[]): MemberWait | undefined {
+  const lasting = missing.find(({ isStranded, isAway, isUpdated, untilMs }) => isStranded || isAway || (!isUpdated && !untilMs))
+  const member = lasting ?? missing[0]
+  if (member === undefined) return undefined
+  const times = missing.flatMap(({ untilMs }) => untilMs ?? [])
+  return {
+    reason: `waits for the member ${member.service.spec.name}.${member.slot}, which ${member.why}; to go on without it, set ${memberOverride}`,
+    untilMs: times.length === 0 ? undefined : times.reduce((a, b) => Math.min(a, b)),
+    isLasting: lasting !== undefined,
+  }
+}
+
+/** A stopped service keeps its members, because the others still count them. */
+function tasksBySlot({ view, service, spec }: TaskRanking): ReadonlyMap<number, readonly Task[]> {
+  const slots = new Map<number, Task[]>()
+  for (const task of view.tasksOfService(service.id))
+    if (task.desired !== 'remove' && slots.get(task.slot)?.push(task) === undefined) slots.set(task.slot, [task])
+  const count = spec.mode.isGlobal ? 0 : spec.mode.replicas
+  for (let slot = 1; slots.size < count; slot++) if (!slots.has(slot)) slots.set(slot, [])
+  return slots
+}
+
+function isUpdated({ rollout }: Service, tasks: readonly Task[]): boolean {
+  return isUnderWay(rollout) && tasks.some((task) => task.specVersion >= (rollout?.specVersion ?? 0) && isMeantToRun(task))
+}
+
+function wasStopped({ stopAtMs, node }: Task): boolean {
+  return stopAtMs !== undefined && node !== undefined
+}
+
+function stateOf(
+  ranking: TaskRanking,
+  tasks: readonly Task[],
+  electedAtMs: number,
+): Omit<Member, 'service' | 'slot' | 'isUpdated'> {
+  const { view, service, spec, policy, nowMs } = ranking
+  const placed = tasks.filter((task) => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task))
+  const task = placed.find((each) => isServing(each) && transferHolding(view, each) === undefined)
+  if (task === undefined) return { state: 'down', ...absenceOf(ranking, tasks, placed) }
+  const uncertainty = ranking.uncertaintyOf(task)
+  if (uncertainty !== undefined) return { state: 'unknown', why: `cannot be observed: ${uncertainty.why}`, isAway: true }
+  // Its node ends a task that keeps failing its health check. Until then, the failure may pass.
+  if (isFailing(task)) {
+    const isOpen = !mayFailForever(view, task) || nowMs < electedAtMs
+    return { state: isOpen ? 'unknown' : 'down', why: 'fails its check', ...(nowMs < electedAtMs && { untilMs: electedAtMs }) }
+  }
+  // A successor that is only prepared changes nothing.
+  if (placed.some((each) => each !== task && each.desired !== 'ready' && (isMeantToRun(each) || each.observed === 'running')))
+    return { state: 'unknown', why: 'is being replaced' }
+  const isChecked = spec.task.health?.command !== undefined && ranking.of(task) === taskTier.good
+  // A member whose host has just returned needs time to catch up too.
+  const returnedAtMs = view.node(task.node ?? '')?.stateAtMs ?? 0
+  const untilMs = Math.max(returnedAtMs, isChecked ? 0 : trialFromMs(service, task.observedAtMs)) + policy.monitorMs
+  if (nowMs >= untilMs && (isChecked || ranking.hasPassedMonitor(task))) return { state: 'working' }
+  return { state: 'unknown', why: 'has only just come up', ...(untilMs > nowMs && { untilMs }) }
+}
+
+/** @param placed The slot's tasks that have not ended, on nodes that are up. */
+function absenceOf(ranking: TaskRanking, tasks: readonly Task[], placed: readonly Task[]): Partial<Member> {
+  const { view, service } = ranking
+  if (service.stopped) return { why: 'is stopped', isStranded: true }
+  const last = tasks.findLast(({ node }) => node !== undefined)
+  const isAway = last !== undefined && ranking.uncertaintyOf(last) !== undefined
+  if (placed.length > 0) return { why: 'does not run yet', isAway }
+  const node = view.node(last?.node ?? '')
+  if (last === undefined || node?.state !== 'down') {
+    // The planner or the scheduler has yet to react to a task that has just ended.
+    const untilMs = Math.max(service.updatedAtMs, last?.observedAtMs ?? 0) + reactionMs
+    return { why: 'is down', isAway, ...(ranking.nowMs < untilMs ? { untilMs } : { isStranded: true }) }
+  }
+  const why = `is down with its node ${node.name}`
+  return ranking.returnsAfterReboot(last)
+    ? { why, isAway: true, untilMs: ranking.rebootEndMs(last) }
+    : { why, isAway: true, isStranded: true }
+}
