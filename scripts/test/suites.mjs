@@ -99,7 +99,9 @@ const named = {
     'system/reports-example',
     'system/rooms-example',
     'system/bullmq/',
+    'system/routed/etcd',
     'system/routed/faults',
+    'system/routed/mtu',
     'system/routed/patroni',
     'system/swarm',
     'system/server-upgrade/',
@@ -340,7 +342,7 @@ const onEachEngine = [
 ]
 
 /** These container tests never run on the installed engine. The long ones run alone, so a second run would cost too much. */
-const onlyOnNewestEngine = ['system/engine/version', 'system/routed/patroni', 'system/swarm']
+const onlyOnNewestEngine = ['system/engine/version', 'system/routed/etcd', 'system/routed/patroni', 'system/swarm']
 
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's handles, HTTP/2 or stack traces. */
 export const onEachNode = ['virtual/callbacks/cases', 'cluster/traffic/http2', 'cluster/traffic/persistent-proxy']

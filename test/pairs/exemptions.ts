@@ -45,6 +45,7 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'networks.create',
     'networks.remove',
     'networks.setPool',
+    'networks.setMtu',
     'secrets.update',
     'secrets.remove',
     'configs.create',

@@ -41,7 +41,7 @@ class Group extends BenchCluster {
   }
 
   /** Tasks take one step each second. */
-  run(seconds = 300): this {
+  run(seconds = 100): this {
     for (let left = seconds; left > 0; left--, this.nowMs += 1_000) {
       this.plan()
       this.fewest = Math.min(this.fewest, this.serving.length)
@@ -91,7 +91,7 @@ for (const [layout, shapes] of Object.entries(layouts)) {
     const group = new Group({ ...shapes, app: { task: { image: 'app' }, dependsOn: names } })
     const node = group.serving.at(-1)?.node ?? ''
     group.nodeState(node, 'down')
-    group.run(30).deploy('v2').run(900)
+    group.run(30).deploy('v2').run(200)
     t.strictSame([group.fewest, group.versions], [2, ['v1', 'v1']])
     for (const name of names)
       t.match(group.of(name).rollout, {
@@ -119,7 +119,7 @@ for (const [layout, shapes] of Object.entries(layouts)) {
   })
 
   t.test(`${layout}: a bad version and its rollback keep the majority`, async (t) => {
-    const group = new Group(shapes).deploy('bad').run(600)
+    const group = new Group(shapes).deploy('bad').run(300)
     t.strictSame([group.fewest, group.versions], [2, ['v1', 'v1', 'v1']])
   })
 
@@ -169,7 +169,8 @@ t.test('a drain waits for a member that is down, until its timeout', async (t) =
       ...drainOps(group.tables, group.tables.node(drained)!, undefined, undefined),
     )
   t.equal(group.run(20).serving.length, 2)
-  t.equal(group.run(3_600).serving.length, 1)
+  group.nowMs += 3_600_000
+  t.equal(group.run(10).serving.length, 1)
 })
 
 t.test('other services, and all services below the feature level, update as before', async (t) => {

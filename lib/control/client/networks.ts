@@ -23,6 +23,7 @@ export function networksOver({ call }: ClientCalls): Networks {
     },
     get: (ref, o) => call('networks.get', { ref }, o),
     setPool: async (range, o) => void (await call('networks.setPool', { range }, o)),
+    setMtu: async (ref, mtu, o) => void (await call('networks.setMtu', { ref, mtu }, o)),
     list: async (filter = {}, o) => await call('networks.list', ...byFilter('networks.list', filter, o)),
     remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
   }

@@ -5,10 +5,11 @@
  */
 
 import { parseHostPort } from '../../base/host-port.js'
+import { supports } from '../../model/capabilities.js'
 import type { Node } from '../../model/nodes/node.js'
 import { type AddressBlock, blockRange, isActive } from '../../model/routed/allocate.js'
 import { defaultHostname } from '../../model/routed/hostname.js'
-import { mtuOf } from '../../model/routed/network.js'
+import { mtuOf, mtuOption } from '../../model/routed/network.js'
 import type { PlannedPeer, RoutedPlan } from '../../model/routed/plan.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import { fillTemplates, withServiceValues } from '../../model/tasks/task-templates.js'
@@ -41,13 +42,14 @@ export function routedPlanOf(view: StoreView, id: string): RoutedPlan | undefine
     networks: view.routedNetworks().map((network) => ({
       id: network.id,
       subnet: network.routedSubnet,
-      mtu: mtuOf(network.engine),
+      mtu: mtuOf(network),
       blocks: owned.filter((block) => block.network === network.id).map(rangeOf),
     })),
     peers: peersOf(
       view,
       onNetworksOf(owned).filter((block) => block.node !== id && isActive(block)),
     ),
+    ...(supports(view.cluster, 'routedMtus') && { probesSizes: true }),
     ...(record && { recorded: record.report }),
   }
 }
@@ -72,8 +74,10 @@ function rangeOf({ subnet, index }: AddressBlock): string {
 export function withRoutedAddresses(view: StoreView, { addresses }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
   if (addresses === undefined) return spec
   const networks = spec.networks.map((ref) => {
-    const [address, subnet] = [addresses[ref.id], view.routedNetwork(ref.id)?.routedSubnet]
-    return address === undefined || subnet === undefined ? ref : { ...ref, routed: { subnet, address } }
+    const [address, { routedSubnet: subnet, routedMtu } = {}] = [addresses[ref.id], view.routedNetwork(ref.id)]
+    if (address === undefined || subnet === undefined) return ref
+    const engine = routedMtu && { ...ref.engine, driverOptions: { ...ref.engine?.driverOptions, [mtuOption]: String(routedMtu) } }
+    return { ...ref, ...(engine && { engine }), routed: { subnet, address } }
   })
   return { ...spec, networks }
 }

@@ -88,6 +88,7 @@ export type ProblemTopic =
   | 'elections'
   | 'dial'
   | 'tunnel'
+  | 'mtu'
   | 'duplicate'
   | 'clone'
   | 'ports'

@@ -28,7 +28,7 @@ import { endOfLostSpread, findLostSpread } from './of-spread.js'
 import { endOfTakeover, findTakeovers } from './of-takeovers.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
-import { endOfTunnel, findBrokenTunnels } from './of-tunnels.js'
+import { endOfNarrowPath, endOfTunnel, findBrokenTunnels, findNarrowPaths } from './of-tunnels.js'
 
 export const coreProblems = {
   finders: [
@@ -41,6 +41,7 @@ export const coreProblems = {
     findPorts,
     findDials,
     findBrokenTunnels,
+    findNarrowPaths,
     findTakeovers,
     findLostSpread,
     findReleases,
@@ -68,6 +69,7 @@ export const coreProblems = {
     lag: endOfLag,
     dial: endOfDial,
     tunnel: endOfTunnel,
+    mtu: endOfNarrowPath,
     takeover: endOfTakeover,
     spread: endOfLostSpread,
     ports: endOfPorts,

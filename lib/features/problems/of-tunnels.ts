@@ -1,6 +1,6 @@
 /**
- * Reports pairs of nodes whose tunnel is broken as problems in `skein status`. Containers on a routed network reach those on
- * other nodes through these tunnels. Pure.
+ * Reports tunnels that are broken, or that drop large packets, as problems in `skein status`. Containers on a routed network reach
+ * those on other nodes through these tunnels. Pure.
  */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
@@ -14,7 +14,9 @@ import {
 } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { isInUse } from '../../model/routed/allocate.js'
+import { mtuOf } from '../../model/routed/network.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
+import { narrowPathsOf } from '../../protocol/store/resources/routed/narrow-paths.js'
 import { type BrokenTunnel, brokenTunnelsOf } from '../../protocol/store/resources/routed/tunnels.js'
 
 /** All networks of a pair share one tunnel, and so one problem. The kind is `host`, which clients of earlier releases know. */
@@ -50,4 +52,31 @@ export const endOfTunnel: ResolutionCheck = (context, pair) => {
       reaches(one, other) && reaches(other, one) ? recovered : unknownBecause('the nodes have not reported since'),
     ),
   )
+}
+
+export function findNarrowPaths({ view }: ProblemContext): readonly FoundProblem[] {
+  return view.routedNetworks().flatMap((network): readonly FoundProblem[] => {
+    const [path] = narrowPathsOf(view, network)
+    if (path === undefined) return []
+    const { from, to, mtu } = path
+    const flag = network.namespace === undefined ? '' : ` --namespace ${network.namespace}`
+    return [
+      {
+        id: `mtu/${network.id}`,
+        kind: 'host',
+        severity: 'critical',
+        title: `Large packets from ${from.name} to ${to.name} are dropped`,
+        detail: `the network ${qualifiedName(network, network.name)} has the MTU ${mtuOf(network)}, but only ${mtu} bytes pass through this tunnel, so large transfers hang`,
+        remedy: `run skein network set-mtu ${network.name} ${mtu}${flag}; it restarts nothing`,
+        node: from.id,
+      },
+    ]
+  })
+}
+
+export const endOfNarrowPath: ResolutionCheck = ({ view }, id) => {
+  const network = view.routedNetwork(id)
+  if (network === undefined) return closedBecause('the network was removed')
+  const isLeft = view.routedNodes().some(({ report }) => report.narrow?.some(({ mtu }) => mtu < mtuOf(network)))
+  return isLeft ? closedBecause('the nodes of that tunnel no longer run tasks on the network, or are down') : recovered
 }

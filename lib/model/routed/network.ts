@@ -16,9 +16,10 @@ const subnetSizeMin = 64
 
 export const mtuOption = 'com.docker.network.driver.mtu'
 export const bridgeNameOption = 'com.docker.network.bridge.name'
-/** WireGuard adds up to 80 bytes to a packet, so this fits an Ethernet link. */
-const defaultMtu = 1420
-const mtuRange = { min: 576, max: 8920 }
+/** WireGuard adds up to this many bytes to a packet. */
+export const tunnelOverheadBytes = 80
+export const defaultMtu = 1500 - tunnelOverheadBytes
+export const mtuRange = { min: 576, max: 8920 }
 
 /** An address range that a host already uses. */
 export interface UsedRange {
@@ -30,8 +31,31 @@ export interface UsedRange {
   readonly network?: string
 }
 
-export function mtuOf(engine: EngineNetwork | undefined): number {
-  return Number(engine?.driverOptions?.[mtuOption] ?? defaultMtu)
+export function mtuOf({
+  routedMtu,
+  engine,
+}: {
+  readonly routedMtu?: number
+  readonly engine?: EngineNetwork | undefined
+}): number {
+  return routedMtu ?? Number(engine?.driverOptions?.[mtuOption] ?? defaultMtu)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkMtu(path: string, mtu: number, given: unknown = mtu): void {
+  if (!Number.isInteger(mtu) || mtu < mtuRange.min || mtu > mtuRange.max)
+    throw invalidSpecError(path, `expected an MTU from ${mtuRange.min} to ${mtuRange.max}`, given)
+}
+
+/** The port inside the tunnels on which nodes probe the size of packets. */
+export const probePort = 7472
+/** It is reserved (RFC 1112), so no host or network has it. */
+export const probeRange = '250.0.0.0/8'
+
+/** A node's address for those probes, within `probeRange`. */
+export function probeAddressOf(node: string): string {
+  const hash = mixBits(hashText(node))
+  return [250, hash >>> 24, (hash >>> 16) & 255, (hash >>> 8) & 255].join('.')
 }
 
 /** The name follows from the ids, so firewall rules can refer to a bridge before it exists and after the engine recreates it. */
@@ -81,13 +105,7 @@ export function checkRoutedEngine(engine: EngineNetwork = {}): void {
       `skein names the bridges of a routed network; remove ${bridgeNameOption}`,
       undefined,
     )
-  const mtu = mtuOf(engine)
-  if (!Number.isInteger(mtu) || mtu < mtuRange.min || mtu > mtuRange.max)
-    throw invalidSpecError(
-      'engine.driverOptions',
-      `expected an MTU from ${mtuRange.min} to ${mtuRange.max}`,
-      driverOptions[mtuOption],
-    )
+  checkMtu('engine.driverOptions', mtuOf({ engine }), driverOptions[mtuOption])
   if (subnet !== undefined) checkRange('engine.subnet', subnet, subnetSizeMin)
 }
 

@@ -11,6 +11,8 @@ export interface RoutedPlan {
   readonly networks: readonly PlannedNetwork[]
   /** The nodes that share a network with this node. */
   readonly peers: readonly PlannedPeer[]
+  /** The leader takes reports of `narrow` tunnels. */
+  readonly probesSizes?: true
   /** The node's last report as the store has it. The node reports again until the two agree. */
   readonly recorded?: RoutedReport
 }
@@ -46,6 +48,8 @@ export interface RoutedReport {
   readonly clashes: readonly { readonly network: string; readonly why: string }[]
   /** The ids of the ready nodes from which no packet arrives. */
   readonly unreachable: readonly string[]
+  /** The nodes to which full-sized packets do not get, with the largest size that does. Needs the capability `routedMtus`. */
+  readonly narrow?: readonly { readonly node: string; readonly mtu: number }[]
   /** The node's routes match the plan of this revision, and none of its containers has an address outside its blocks. */
   readonly confirmed: number
 }

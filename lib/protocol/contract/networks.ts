@@ -8,6 +8,7 @@ import type { Agent } from 'node:http'
 import * as v from 'valibot'
 import { levelFor } from '../../model/capabilities.js'
 import { nodesMax } from '../../model/nodes/node.js'
+import { mtuRange } from '../../model/routed/network.js'
 import { reportTextMax } from '../../model/routed/plan.js'
 import type { ServiceRef } from '../../model/service-ref.js'
 import { type EngineNetwork, networksOfClusterMax } from '../../model/traffic/network.js'
@@ -37,7 +38,7 @@ export interface Network extends Meta {
 
 /** The state of a routed network. */
 export interface NetworkRouting {
-  /** The largest packet in bytes. The driver option `com.docker.network.driver.mtu` sets it. */
+  /** The largest packet in bytes. It is derived from the hosts, unless `setMtu` or `com.docker.network.driver.mtu` sets it. */
   readonly mtu: number
   /** The nodes that have a container engine. */
   readonly nodes: readonly {
@@ -106,6 +107,12 @@ export interface Networks {
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (not the cluster's admin)
    */
   setPool(range: string, o?: Call): Promise<void>
+  /**
+   * Sets the largest packet that a routed network sends between nodes. It applies within seconds, and restarts no task.
+   * @since 0.10.0
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the network is not routed)
+   */
+  setMtu(ref: string, mtu: number, o?: Call): Promise<void>
 }
 
 /** The address of a running task, as reported by its node. */
@@ -198,6 +205,7 @@ const report = v.strictObject({
   obstacle: explanation,
   clashes: atMost(networksOfClusterMax, v.strictObject({ network: id, why: explanation })),
   unreachable: atMost(nodesMax, id),
+  narrow: v.exactOptional(atMost(nodesMax, v.strictObject({ node: id, mtu: v.pipe(count, v.minValue(mtuRange.min)) }))),
   confirmed: count,
 })
 
@@ -243,6 +251,13 @@ export const networkMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     level: levelFor('routedNetworks'),
+  }),
+  'networks.setMtu': defineMethod({
+    params: v.strictObject({ ref, mtu: v.number() }),
+    target: ['ref'],
+    access: 'operators',
+    keyRole: 'deployer',
+    level: levelFor('routedMtus'),
   }),
   /** The node `ref` reports on its routed networks. */
   'networks.report': defineMethod({

@@ -143,8 +143,13 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
   /** Describes the host for routed networks, whose container addresses work across nodes. Only the Docker driver answers it. */
   surveyNetworks: [
-    Record<never, never>,
     {
+      /** The addresses of the cluster's nodes, without ports. */
+      readonly hosts?: readonly string[]
+    },
+    {
+      /** The smallest MTU on the routes to the `hosts`, if it is known. */
+      readonly pathMtu?: number
       /** The ranges of the host's interfaces, routes, resolvers and engine networks. */
       readonly ranges: readonly { readonly subnet: string; readonly user: string; readonly network?: string }[]
       /** The routed addresses of this node's running containers. */

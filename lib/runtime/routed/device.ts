@@ -8,7 +8,7 @@ import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { routedBridgePrefixOf } from '../../model/routed/network.js'
+import { probeAddressOf, routedBridgePrefixOf } from '../../model/routed/network.js'
 import type { RoutedPlan } from '../../model/routed/plan.js'
 import { hasDevice, restoreRules, runNetTool, savedRules } from '../drivers/net-tools.js'
 import { type CleanupProcess, removeDevice, startCleanupProcess } from './cleanup.js'
@@ -53,6 +53,7 @@ export class WireGuardDevice {
   #cleanup: CleanupProcess | undefined
   /** The script that last installed the firewall rules. */
   #firewall = ''
+  #hasProbeAddress = false
 
   constructor(deps: RoutedDeps) {
     this.#deps = deps
@@ -74,6 +75,7 @@ export class WireGuardDevice {
     if (link === undefined) await this.#create()
     const [mtu, { owner }] = [Math.max(...plan.networks.map((network) => network.mtu)), this.#cleanup]
     if (link?.ifalias !== owner || link.mtu !== mtu || !link.flags.includes('UP')) {
+      this.#hasProbeAddress = false
       await this.#ensureKey()
       await runNetTool('ip', ['link', 'set', this.#name, 'mtu', String(mtu), 'alias', owner, 'up'])
     }
@@ -148,8 +150,11 @@ export class WireGuardDevice {
     const rules = await readIp<HostRouting['rules'][number]>('-details rule')
     // A table does not exist before its first route.
     const routes = await readIp<HostRouting['routes'][number]>(`route show table ${hostNamesOf(node).table}`).catch(() => [])
-    const lines = routingChanges(node, plan, { rules, routes, devices })
+    const lines = [...routingChanges(node, plan, { rules, routes, devices })]
+    // This route lets the probe's socket bind. Unlike an address, no program would take it for one of the host.
+    if (plan.probesSizes && !this.#hasProbeAddress) lines.push(`route replace local ${probeAddressOf(node)} dev ${this.#name}`)
     if (lines.length > 0) await runNetTool('ip', ['-force', '-batch', '-'], `${lines.join('\n')}\n`)
+    this.#hasProbeAddress = plan.probesSizes === true
   }
 }
 

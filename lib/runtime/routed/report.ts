@@ -8,7 +8,7 @@ import { type RoutedPlan, type RoutedReport, reportTextMax } from '../../model/r
 import { subnetOf, subnetsOverlap } from '../../model/traffic/subnet.js'
 import type { HostNetworkSurvey } from './deps.js'
 
-export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 'obstacle' | 'unreachable'> {
+export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 'obstacle' | 'unreachable' | 'narrow'> {
   /** WireGuard has no peer or block that the plan lacks. */
   readonly matchesPlan: boolean
 }
@@ -18,7 +18,7 @@ export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 
  * is unreachable.
  */
 export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostNetworkSurvey | undefined): RoutedReport {
-  const { publicKey, port, obstacle, unreachable, matchesPlan } = status
+  const { publicKey, port, obstacle, unreachable, narrow = [], matchesPlan } = status
   // `recorded` is this node's last report, as the leader has stored it.
   const { clashes = [], confirmed = 0 } = plan.recorded ?? {}
   // A new revision means that a block was withdrawn from some node. Confirm it only once the routes match, and no container here
@@ -30,6 +30,7 @@ export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostNet
     obstacle: (survey?.obstacle ?? obstacle).slice(0, reportTextMax),
     clashes: survey === undefined ? clashes : clashesOf(plan, survey),
     unreachable,
+    ...(narrow.length > 0 && { narrow }),
     confirmed: isConfirmed ? plan.revision : confirmed,
   }
 }

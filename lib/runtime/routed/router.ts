@@ -9,6 +9,7 @@ import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import { probeAddressOf } from '../../model/routed/network.js'
 import type { PlannedPeer, RoutedPlan } from '../../model/routed/plan.js'
 import type { NetworkRef } from '../../model/traffic/network.js'
 import { subnetOf, subnetsOverlap } from '../../model/traffic/subnet.js'
@@ -17,6 +18,7 @@ import type { HostNetworkSurvey, RoutedDeps } from './deps.js'
 import { publicKeyOf, WireGuardDevice } from './device.js'
 import { EndpointResolver } from './endpoints.js'
 import { clashesOf, ownsAddress, reportOf } from './report.js'
+import { SizeProbe } from './size-probe.js'
 import { keepaliveEveryMs, removalsOf, silentMs, WireGuardPeers } from './tunnels.js'
 
 /** Rules that a reload of the host's firewall has removed are back within this time. */
@@ -27,12 +29,14 @@ const pollMs = 200
 const connectMaxMs = silentMs + 5_000
 /** A new route or engine network that clashes is reported within this time. Each task is also checked before it is created. */
 const surveyEveryMs = 10_000
+const probeEveryMs = 3_000
 
 export class RouteReconciler {
   readonly #deps: RoutedDeps
   readonly #device: WireGuardDevice
   /** Tracks from WireGuard's byte counters which nodes are reachable. A node is silent after `silentMs` without a packet. */
   readonly #tunnels = new WireGuardPeers()
+  readonly #probe: SizeProbe
   readonly #endpoints = new EndpointResolver()
   readonly #stopping = new AbortController()
   #plan: RoutedPlan = { revision: 0, networks: [], peers: [] }
@@ -44,6 +48,7 @@ export class RouteReconciler {
   #nextRound = deferred()
   #repairAtMs = 0
   #keepaliveAtMs = 0
+  #probeAtMs = 0
   #port: number | undefined
   /** Why the last round failed, or '' if it succeeded. */
   #blocker = ''
@@ -54,6 +59,7 @@ export class RouteReconciler {
   constructor(deps: RoutedDeps) {
     this.#deps = deps
     this.#device = new WireGuardDevice(deps)
+    this.#probe = new SizeProbe(deps.node)
   }
 
   follow(plan: RoutedPlan, source: 'stored' | 'current'): void {
@@ -86,6 +92,7 @@ export class RouteReconciler {
     this.#pause.abort()
     await this.#loop
     await this.#reporting
+    this.#probe.close()
     if (device === 'keep-if-used' && (await this.#device.isUsed().catch(() => false))) this.#device.release()
     else await this.#device.remove()
   }
@@ -176,7 +183,13 @@ export class RouteReconciler {
     this.#port = state.port
     this.#tunnels.sample(plan.peers, state, clock.now(), plan.recorded?.unreachable ?? [])
     const endpointOf = (peer: PlannedPeer) => this.#endpoints.of(peer, this.#tunnels.isSilent(peer))
-    if (isKeepaliveDue) await this.#device.set(this.#tunnels.update(plan.peers, state, endpointOf))
+    const peers = plan.peers.map((peer) =>
+      plan.probesSizes ? { ...peer, blocks: [...peer.blocks, `${probeAddressOf(peer.node)}/32`] } : peer,
+    )
+    if (isKeepaliveDue) await this.#device.set(this.#tunnels.update(peers, state, endpointOf))
+    if (clock.now() < this.#probeAtMs) return
+    this.#probeAtMs = clock.now() + probeEveryMs
+    this.#probe.round(plan)
   }
 
   async #report(plan: RoutedPlan, obstacle: string): Promise<void> {
@@ -192,6 +205,7 @@ export class RouteReconciler {
       port: this.#port || preferredPort(),
       obstacle,
       unreachable: plan.peers.filter((peer) => this.#tunnels.isSilent(peer)).map(({ node }) => node),
+      narrow: this.#probe.narrow,
       // A device that does not exist has no stale routes.
       matchesPlan: obstacle === '' || !this.#device.exists,
     }

@@ -7,9 +7,17 @@
  */
 import { hashText, mixBits } from '../../base/hash.js'
 import { blockRange } from '../../model/routed/allocate.js'
-import { routedBridgeOf, tunnelDeviceOf, tunnelPrefix } from '../../model/routed/network.js'
+import {
+  mtuRange,
+  probeAddressOf,
+  probePort,
+  probeRange,
+  routedBridgeOf,
+  tunnelDeviceOf,
+  tunnelPrefix,
+} from '../../model/routed/network.js'
 import type { PlannedNetwork, RoutedPlan } from '../../model/routed/plan.js'
-import { formatSubnet, subnetOf } from '../../model/traffic/subnet.js'
+import { formatSubnet, subnetOf, subnetsOverlap } from '../../model/traffic/subnet.js'
 import { hookLines, type OwnChain } from '../drivers/own-chains.js'
 
 /** What a node owns on its host. Peers that share a host have different names. */
@@ -31,6 +39,11 @@ export function joinedNetworks(node: string, plan: RoutedPlan): readonly (Planne
   return plan.networks
     .filter(({ blocks }) => blocks.length > 0)
     .map((each) => ({ ...each, bridge: routedBridgeOf(node, each.id) }))
+}
+
+/** The MTU of the network to which a node's block belongs. */
+export function mtuOfBlock({ networks }: RoutedPlan, block: string): number {
+  return networks.find(({ subnet }) => subnetsOverlap(subnetOf(subnet), subnetOf(block)))?.mtu ?? mtuRange.min
 }
 
 /** The node's two chains, and the engine's chain for the rules of other programs. */
@@ -67,6 +80,7 @@ export function firewallScript(node: string, plan: RoutedPlan, saved: string): s
     `-i ${device} -o ${bridge} -s ${subnet} -j ACCEPT`,
     `-i ${bridge} -o ${device} -s ${subnet} -j ACCEPT`,
   ])
+  const probes = plan.probesSizes ? [`-i ${device} -d ${probeAddressOf(node)} -p udp --dport ${probePort} -j ACCEPT`] : []
   const [inRaw, inFilter, user] = routedChains(node)
   const hooks = inFilter.hooks.filter((hook) => hook !== user.name || saved.includes(`\n:${hook} `))
   const table = (own: OwnChain, rules: readonly string[]): readonly string[] => [
@@ -77,8 +91,8 @@ export function firewallScript(node: string, plan: RoutedPlan, saved: string): s
     'COMMIT',
   ]
   return [
-    ...table(inRaw, [...raw, `-i ${device} -j DROP`]),
-    ...table({ ...inFilter, hooks }, [...filter, `-i ${device} -j DROP`, `-o ${device} -j DROP`]),
+    ...table(inRaw, [...raw, ...probes, `-i ${device} -j DROP`]),
+    ...table({ ...inFilter, hooks }, [...filter, ...probes, `-i ${device} -j DROP`, `-o ${device} -j DROP`]),
     '',
   ].join('\n')
 }
@@ -101,7 +115,11 @@ export interface HostRouting {
     readonly protocol?: string
   }[]
   /** Those of the node's table. */
-  readonly routes: readonly { readonly dst: string; readonly dev?: string }[]
+  readonly routes: readonly {
+    readonly dst: string
+    readonly dev?: string
+    readonly metrics?: readonly { readonly mtu?: number }[]
+  }[]
   /** The names of the interfaces that are up. */
   readonly devices: ReadonlySet<string>
 }
@@ -114,25 +132,38 @@ export function routingChanges(node: string, plan: RoutedPlan, host: HostRouting
   const lookup = (from: string, subnet: string): string => `pref 100 iif ${from} from ${subnet} to ${subnet} lookup ${table}`
   // While a bridge is missing, packets for its block would follow the default route.
   const discard = `pref 101 iif ${device} blackhole`
-  const wantedRules = [discard, ...networks.flatMap(({ bridge, subnet }) => [lookup(bridge, subnet), lookup(device, subnet)])]
+  const probed = plan.probesSizes ? plan.peers : []
+  const ofProbes = probed.length > 0 ? [lookup('lo', probeRange)] : []
+  const wantedRules = [
+    discard,
+    ...ofProbes,
+    ...networks.flatMap(({ bridge, subnet }) => [lookup(bridge, subnet), lookup(device, subnet)]),
+  ]
   const rules = host.rules.flatMap(({ iif = '', src, srclen, protocol = 'kernel', ...rule }) => {
     if (rule.table === String(table)) return `${lookup(iif, `${src}/${srclen}`)} protocol ${protocol}`
     return iif === device && rule.priority === 101 ? `${discard} protocol ${protocol}` : []
   })
   // When systemd-networkd configures a link, it deletes the rules of other programs, unless they have this protocol.
   const marked = wantedRules.map((rule) => `${rule} protocol kernel`)
-  const route = (block: string, to = ''): string => `${block} dev ${to} table ${table}`
+  const route = (block: string, to = '', mtu?: number): string => `${block} dev ${to} table ${table}${mtu ? ` mtu ${mtu}` : ''}`
   const wantedRoutes = [
     ...networks.flatMap(({ bridge, blocks }) => (host.devices.has(bridge) ? blocks.map((block) => route(block, bridge)) : [])),
-    ...plan.peers.flatMap(({ blocks }) => blocks.map((block) => route(block, device))),
+    // The host tells containers that send larger packets, so a new MTU needs no restart.
+    ...plan.peers.flatMap(({ blocks }) => blocks.map((block) => route(block, device, mtuOfBlock(plan, block)))),
+    ...probed.map((peer) => route(probeAddressOf(peer.node), device)),
   ]
-  const routes = host.routes.map(({ dst, dev }) => route(dst, dev))
+  const routes = host.routes.map(({ dst, dev, metrics }) => route(dst, dev, metrics?.[0]?.mtu))
+  const targets = new Set(wantedRoutes.map((line) => line.split(' ')[0]))
   return [
     // A rule is added before the one that it replaces is deleted, so that no packet meets neither. The kernel deletes the older.
     ...linesFor('rule add', marked, rules),
     ...linesFor('rule del', rules, marked),
-    ...linesFor('route del', routes, wantedRoutes),
-    ...linesFor('route add', wantedRoutes, routes),
+    ...linesFor(
+      'route del',
+      routes.filter((line) => !targets.has(line.split(' ')[0])),
+      [],
+    ),
+    ...linesFor('route replace', wantedRoutes, routes),
   ]
 }
 

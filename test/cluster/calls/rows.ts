@@ -173,6 +173,7 @@ const objects: Record<string, Row> = {
   },
   'configs.update': { ...withOwnName({ labels }, o), readBack: labelOf('configs') },
   'networks.create': { input: ({ name }) => [{ name, labels }, o], readBack: labelOf('networks') },
+  'networks.setMtu': { ...call('default', 1380, o), fails: 'ERR_SKEIN_PRECONDITION' },
   'networks.setPool': call('10.192.0.0/12', o),
   'namespaces.create': { input: ({ name }) => [{ name, labels }, o], readBack: labelOf('namespaces') },
   'namespaces.update': { ...withOwnName({ labels }, o), readBack: labelOf('namespaces') },

@@ -486,6 +486,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     },
     networks: {
       async setPool() {},
+      async setMtu() {},
       async create({ name, labels = {} }) {
         recordCall('networks.create', name, labels)
         const network = { ...meta(`id-${name}`), name, labels }

@@ -4,9 +4,11 @@
  */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
+import { SkeinError } from '../../../base/errors.js'
+import { supports } from '../../../model/capabilities.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
-import { checkRoutedPool } from '../../../model/routed/network.js'
+import { checkMtu, checkRoutedPool, defaultMtu, mtuOption } from '../../../model/routed/network.js'
 import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../../model/traffic/network.js'
 import { formatSubnet } from '../../../model/traffic/subnet.js'
@@ -21,7 +23,7 @@ import { byName, matchesListFilter } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present/present.js'
-import { awaitNodeReports, chooseSubnets, presentRouting, surveyUsedRanges } from './routed-networks.js'
+import { awaitNodeReports, chooseSubnets, presentRouting, surveyHosts } from './routed-networks.js'
 import type { CommandWriter } from './writer.js'
 
 type NetworkMethod = keyof typeof networkMethods
@@ -37,8 +39,11 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   const oneAtATime = limitConcurrency(1)
   const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
     rejectTakenName(view(), op.name, op.namespace)
-    const ofHosts = await surveyUsedRanges(deps, [op], context)
-    await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ofHosts)[0] as string }], context))
+    const { ranges, mtu } = await surveyHosts(deps, [op], context)
+    const isDerived =
+      mtu !== defaultMtu && op.engine?.driverOptions?.[mtuOption] === undefined && supports(view().cluster, 'routedMtus')
+    const more: Op[] = isDerived ? [{ op: 'routed.mtu', id: op.id, mtu }] : []
+    await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ranges)[0] as string }, ...more], context))
     await awaitNodeReports(deps, context)
   }
   return {
@@ -58,11 +63,21 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     },
     'networks.plan': async (params, context) => {
       const networks = params.networks.map(checked)
-      const ofHosts = await surveyUsedRanges(deps, networks, context)
-      return { subnets: chooseSubnets(view(), networks, ofHosts) }
+      const { ranges } = await surveyHosts(deps, networks, context)
+      return { subnets: chooseSubnets(view(), networks, ranges) }
     },
     'networks.setPool': async ({ range }, context) => {
       await submit([{ op: 'routed.pool', routedPool: formatSubnet(checkRoutedPool(range)) }], context)
+      return null
+    },
+    'networks.setMtu': async ({ ref, mtu }, context) => {
+      const { id, name, routedSubnet } = findNetwork(namespaceView(view(), context), ref)
+      checkMtu('mtu', mtu)
+      if (routedSubnet === undefined) {
+        const message = `network ${name} is not routed, so only the option ${mtuOption} at its creation sets its MTU`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is not routed', reason: 'not-applicable' })
+      }
+      await submit([{ op: 'routed.mtu', id, mtu }], context)
       return null
     },
     'networks.report': async ({ ref, report }, context) => {

@@ -11,7 +11,16 @@ import { levelFor } from '../../../model/capabilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { blockRange, isActive, isInUse } from '../../../model/routed/allocate.js'
-import { checkRoutedEngine, defaultRoutedPool, mtuOf, routedSubnetSize, type UsedRange } from '../../../model/routed/network.js'
+import {
+  checkRoutedEngine,
+  defaultMtu,
+  defaultRoutedPool,
+  mtuOf,
+  mtuRange,
+  routedSubnetSize,
+  tunnelOverheadBytes,
+  type UsedRange,
+} from '../../../model/routed/network.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { EngineNetwork, RoutedNetwork } from '../../../model/traffic/network.js'
 import { formatSubnet, freeSubnet, subnetOf, subnetsOverlap } from '../../../model/traffic/subnet.js'
@@ -19,6 +28,7 @@ import type { NetworkRouting } from '../../../protocol/contract/networks.js'
 import { hasRole } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
+import { narrowPathsOf } from '../../../protocol/store/resources/routed/narrow-paths.js'
 import { routingBlocker, takesRoutedPlan } from '../../../protocol/store/resources/routed/queries.js'
 import { rangesOfNetworks, rangesOfRemovedNetworks, rejectOverlap } from '../../../protocol/store/resources/routed/subnets.js'
 import { brokenTunnelsOf } from '../../../protocol/store/resources/routed/tunnels.js'
@@ -36,12 +46,12 @@ interface NewNetwork {
 const reportWaitMs = 5_000
 const pollMs = 50
 
-/** Checks that the caller may create these routed networks, and asks the hosts which ranges they use. */
-export async function surveyUsedRanges(
+/** Checks that the caller may create these routed networks, and asks the hosts for their ranges and the MTU that fits. */
+export async function surveyHosts(
   deps: ControlDeps,
   networks: readonly NewNetwork[],
   context: CallContext,
-): Promise<readonly UsedRange[]> {
+): Promise<{ readonly ranges: readonly UsedRange[]; readonly mtu: number }> {
   const { store, engines } = deps
   await levelReached(store, [{ what: 'a routed network', level: levelFor('routedNetworks') }], deps.clock, context)
   for (const [at, { name, engine }] of networks.entries()) {
@@ -60,7 +70,9 @@ export async function surveyUsedRanges(
       (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => subnetsOverlap(subnetOf(subnet), wanted)),
     )
   }
-  const responses = await engines.callAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
+  const nodes = engines.nodes().filter(takesRoutedPlan)
+  const hosts = nodes.flatMap(({ address }) => parseHostPort(address)?.host ?? [])
+  const responses = await engines.callAll(nodes, 'surveyNetworks', { hosts }, lookUpMs, context.signal)
   const ofHosts = responses.flatMap(({ node, response }) =>
     response.ranges.map(({ subnet, user }) => ({ subnet, user: `${user} on ${node.name}` })),
   )
@@ -68,7 +80,9 @@ export async function surveyUsedRanges(
     const host = parseHostPort(address)?.host ?? ''
     return isIPv4(host) ? { subnet: `${host}/32`, user: `the node ${name}` } : []
   })
-  return [...ofNodes, ...ofHosts]
+  const ofRoutes = responses.flatMap(({ response: { pathMtu } }) => (pathMtu ? pathMtu - tunnelOverheadBytes : []))
+  const mtu = Math.min(defaultMtu, ...ofRoutes, ...narrowPathsOf(store.view()).map(({ mtu }) => mtu))
+  return { ranges: [...ofNodes, ...ofHosts], mtu: Math.max(mtuRange.min, mtu) }
 }
 
 /** One subnet for each network. The search depends on the name, so a deploy normally gets the subnets that its plan showed. */
@@ -100,7 +114,7 @@ export function presentRouting(view: StoreView, network: RoutedNetwork): Network
     network.namespace === undefined ? engineDriverOf(node) !== undefined : blocks.some((block) => block.node === node.id)
   const hosts = [...view.nodes()].filter(isVisible).sort((a, b) => (a.name < b.name ? -1 : 1))
   return {
-    mtu: mtuOf(network.engine),
+    mtu: mtuOf(network),
     nodes: hosts.map((node) => {
       const [port, obstacle] = [view.routedNode(node.id)?.report.port, routingBlocker(view, node, network)]
       const own = blocks.filter((block) => block.node === node.id)

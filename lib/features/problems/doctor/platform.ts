@@ -42,6 +42,6 @@ function findMtus(nodes: readonly Node[]): readonly Finding[] {
   if (bad.length === 0) return []
   const details = bad.map(({ name, host, containers }) => `containers on ${name} use MTU ${containers} on a network with ${host}`)
   const least = Math.min(...bad.map(({ host }) => host))
-  const remedy = `if builds or downloads hang, set "mtu": ${least} in /etc/docker/daemon.json, and com.docker.network.driver.mtu: ${least} in the driver_opts of your networks`
+  const remedy = `if builds or downloads hang, set "mtu": ${least} in /etc/docker/daemon.json, and com.docker.network.driver.mtu: ${least} in the driver_opts of the networks that are not routed`
   return [checkWarning('mtu', { code: 'mtu-too-large', nodes: bad.map(({ name }) => name), details }, remedy)]
 }

@@ -7,7 +7,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { levelFor } from '../../../model/capabilities.js'
+import { mtuOption } from '../../../model/routed/network.js'
 import type { Stack, StackNetwork } from '../../../model/stacks/loaded-stack.js'
+import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { chooseRouting, type RoutingOption } from '../routing/choose.js'
 import { type CurrentService, moveWarnings } from '../routing/moves.js'
@@ -52,7 +54,12 @@ export async function networksToMake(
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'network', ref: name })
   })
   for (const { name, engine } of networks) {
-    if (stored.has(name) && !isDeepStrictEqual(stored.get(name)?.engine, engine))
+    const was = stored.get(name)
+    const mtu = was?.routed && engine?.driverOptions?.[mtuOption]
+    if (mtu && Number(mtu) !== (await flow.cluster.networks.get(name, flow.call)).routing?.mtu)
+      flow.warn('network', `network ${name} keeps its MTU; to change it, run skein network set-mtu ${name} ${mtu}`)
+    const [before, now] = [was?.engine, engine].map((each) => (was?.routed ? withoutMtu(each) : each))
+    if (was !== undefined && !isDeepStrictEqual(before, now))
       flow.note('network', `network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
   }
   const joined = missing.map((name) => ({ name, labels: {}, engine: { existing: name } }))
@@ -82,4 +89,8 @@ async function rejectBelowLevel(flow: Workflow, what: string): Promise<void> {
   if (!(await isBelowLevel(flow, 'routedNetworks'))) return
   const message = `${what} needs feature level ${levelFor('routedNetworks')}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
+}
+
+function withoutMtu({ driverOptions: { [mtuOption]: _, ...driverOptions } = {}, ...engine }: EngineNetwork = {}): EngineNetwork {
+  return { ...engine, driverOptions }
 }

@@ -3,6 +3,7 @@
  * container also has an address that works from every node.
  */
 import type { Command } from 'commander'
+import { checkMtu } from '../../../model/routed/network.js'
 import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Network } from '../../../protocol/contract/networks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
@@ -27,6 +28,7 @@ export function addNetworkCommands(program: Command, withSession: WithSession): 
   add('inspect <network>', 'show details of a network as JSON').action(withSession(inspect))
   add('rm <network...>', 'remove unused networks').action(withSession(remove))
   add('set-pool <range>', 'set the range from which new routed networks get their subnets').action(withSession(setPool))
+  add('set-mtu <network> <bytes>', 'set the largest packet that a routed network sends between nodes').action(withSession(setMtu))
 }
 
 interface CreateFlags extends Omit<EngineNetwork, 'driverOptions'> {
@@ -62,6 +64,14 @@ async function create(
 async function setPool(session: CliSession, range: string): Promise<ExitCode> {
   await (await session.cluster()).networks.setPool(range, session.call)
   session.output.value({ pool: range }, `new routed networks get their subnets from ${range}`, [])
+  return exitCodes.done
+}
+
+async function setMtu(session: CliSession, network: string, bytes: string): Promise<ExitCode> {
+  const mtu = Number(bytes)
+  checkMtu('mtu', mtu, bytes)
+  await (await session.cluster()).networks.setMtu(network, mtu, session.call)
+  session.output.value({ network, mtu }, `${network} sends packets of at most ${mtu} bytes between nodes`, [])
   return exitCodes.done
 }
 

@@ -99,6 +99,7 @@ skein network create members --routed
 skein network ls
 skein network inspect back
 skein network rm back
+skein network set-mtu back 1380
 skein network set-pool 172.24.0.0/14
 skein node ls
 skein node drain h2

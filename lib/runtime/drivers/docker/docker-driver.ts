@@ -4,6 +4,7 @@
  * the peer, and a sweep removes what no task needs. A "retained" container outlasts its task, and is reused by the next task of
  * the same slot (replica).
  */
+
 import { mkdir, rm } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../base/async/abort.js'
@@ -42,6 +43,7 @@ import type { DockerStore } from './images/image-store.js'
 import { PausedContainers } from './interruptions/pauses.js'
 import { dockerLabels } from './labels.js'
 import { LogBounds, leavesSizeOpen } from './log-bounds.js'
+import { pathMtuTo } from './network/path-mtu.js'
 import { planResolvConf } from './network/resolv-conf.js'
 import { TaskNetworks } from './network/task-networks.js'
 import type { DockerSettings } from './options.js'
@@ -195,8 +197,9 @@ export class DockerDriver {
     return this.#hostCheck.check()
   }
 
-  async surveyNetworks(signal: AbortSignal) {
-    return await this.#networks.bridges.survey(await this.#watch.lastInfo(), signal)
+  async surveyNetworks(signal: AbortSignal, hosts?: readonly string[]) {
+    const [info, pathMtu] = await Promise.all([this.#watch.lastInfo(), hosts && pathMtuTo(hosts)])
+    return { ...(await this.#networks.bridges.survey(info, signal)), ...(pathMtu && { pathMtu }) }
   }
 
   /** The builds of a namespace share a network. Its name has a dot, so it cannot clash with a user's network. */

@@ -8,7 +8,7 @@
 
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
-import { string } from '../../../../base/wire/decode.js'
+import { natural, string } from '../../../../base/wire/decode.js'
 import { levelFor } from '../../../../model/capabilities.js'
 import {
   type AddressBlock,
@@ -48,7 +48,15 @@ export const routedOps = {
       writeNode(draft, { ...was, node, report: { ...report, confirmed: Math.min(report.confirmed, draft.version) } })
       forgetRemovedNetworks(draft)
     },
+    ({ report }) => report.narrow && { what: 'a report of packet sizes', level: levelFor('routedMtus') },
   ),
+  /** Skips a network that is not routed. */
+  'routed.mtu': operation({ level: levelFor('routedMtus'), fields: { id: string, mtu: natural } }, (draft, { id, mtu }) => {
+    const { tables, atMs, version } = draft
+    const network = tables.routedNetwork(id)
+    if (network !== undefined)
+      draft.write({ kind: 'network', key: id, record: { ...network, routedMtu: mtu, updatedAtMs: atMs, version } })
+  }),
 }
 
 /** False if the node lacks an address on one of the task's routed networks. */

@@ -4,7 +4,7 @@
  * keys. The networks keep their subnets.
  */
 
-import { array, natural, object, string } from '../../../../base/wire/decode.js'
+import { array, natural, object, optional, string } from '../../../../base/wire/decode.js'
 import type { AddressBlock, AddressLease } from '../../../../model/routed/allocate.js'
 import type { RoutedNode, RoutedReport } from '../../../../model/routed/plan.js'
 import { SortedTable } from '../../collections/sorted-table.js'
@@ -19,6 +19,7 @@ export const routedReport = object({
   clashes: array(object({ network: string, why: string })),
   /** The ids of the nodes to which its tunnels do not work. */
   unreachable: array(string),
+  narrow: optional(array(object({ node: string, mtu: natural }))),
   /** The node has dropped its routes to all blocks that were withdrawn up to this store version. */
   confirmed: natural,
 })

@@ -53,7 +53,7 @@ export interface StoreDriver {
   readonly retained: Pick<RetainedContainers, 'freeVolume'>
   readonly holders: Pick<HolderContainers, 'hold'>
   checkHost(): Promise<readonly HostProblem[]>
-  surveyNetworks(signal: AbortSignal): Promise<EngineCalls['surveyNetworks'][1]>
+  surveyNetworks(signal: AbortSignal, hosts?: readonly string[]): Promise<EngineCalls['surveyNetworks'][1]>
   transfers(): Promise<DockerData>
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
 }
@@ -134,7 +134,7 @@ export class DockerStore implements EngineStore {
     readBuilt: async ({ build, ...part }) => this.#builds.get(build).readBuilt(part),
     endBuild: ({ build }) => this.#builds.end(build),
     listContainers: async ({ service }, signal) => listContainers(this.#engine(), this.#host.node, service, signal),
-    surveyNetworks: async (_params, signal) => this.#driver().surveyNetworks(signal),
+    surveyNetworks: async ({ hosts }, signal) => this.#driver().surveyNetworks(signal, hosts),
     surveyHost: async (_params, signal) => surveyHost(this.#engine(), signal),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
     inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),

@@ -252,7 +252,7 @@ function withRoutedSettings(node: string, network: NetworkRef): NetworkRef {
   if (routed === undefined) return network
   const driverOptions = {
     ...engine?.driverOptions,
-    [mtuOption]: String(mtuOf(engine)),
+    [mtuOption]: String(mtuOf({ engine })),
     [bridgeNameOption]: routedBridgeOf(node, id),
   }
   return { ...network, engine: { ...engine, subnet: routed.subnet, driverOptions } }
