@@ -44,6 +44,9 @@ const coveredInCi = [
   'virtual/absent-nodes', // virtual/returning and peer/keys/certificate-renewal
   'virtual/hung-disk', // pairs/played
   'virtual/short-runs', // pairs/played
+  'virtual/cancelled-migrations', // model-check/releases/shallow and model-check/shallow
+  'virtual/long-migrations', // model-check/releases/shallow and virtual/release-verdicts
+  'virtual/stopped-services', // virtual/stopped-stacks
   'virtual/machine-deploys', // virtual/app-deploys
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention
