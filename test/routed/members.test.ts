@@ -232,3 +232,55 @@ t.test("a message about a member's data names its own volume", async (t) => {
   const spec = group.tables.spec(group.of('db').id, 1)!
   t.match(storageLocationsOf(spec, [], { service: 'db', slot: 2 }).map(describeLocation), ['the volume db-2 at /data'])
 })
+
+t.test('a helper with the same image that has finished is no member', async (t) => {
+  const group = new Group({ s_a: etcd('a'), s_topics: etcd('topics', { restart: { when: 'none' } }) })
+  group.observe(group.tasks(group.of('s_topics').id)[0]!, 'complete')
+  t.strictSame(group.deploy('v2', {}, ['s_a']).run().versions, ['v2'])
+})
+
+t.test('the drain of a global member waits for one that is down, and for another drain', async (t) => {
+  const drain = (group: Group, ...ids: string[]) => {
+    for (const id of ids)
+      group.apply(
+        { op: 'node.update', id, availability: 'drain' },
+        ...drainOps(group.tables, group.tables.node(id)!, undefined, undefined),
+      )
+  }
+  const shapes = { db: { mode: 'global', task: { image: 'etcd' } } } as const
+  const [one, other] = [new Group(shapes), new Group(shapes)]
+  const [first = '', second = ''] = one.serving.map(({ node }) => node)
+  one.nodeState(first, 'down')
+  drain(one, second)
+  t.equal(one.run(20).serving.length, 3)
+  drain(other, first, second)
+  t.strictSame([other.run(1).serving.length, other.run(10).serving.length], [3, 2])
+})
+
+t.test('neither new slots nor a stopped set count as a lost majority', async (t) => {
+  const update = { parallelism: 0 }
+  t.ok(new Group({ db: { ...db, placement: {} } }).deploy('bad', { replicas: 7, update }).run(30).fewest >= 2)
+  const set = { labels, replicas: 3, placement: { maxPerNode: 1 }, task: { image: 'etcd' } }
+  const group = new Group({ s_a: set, s_b: set })
+  group.apply({ op: 'service.stop', id: group.of('s_b').id, by: 'test' })
+  group.run(10).deploy('v2', { update }, ['s_a']).run()
+  t.strictSame([group.fewest, group.versions], [2, ['v2', 'v2', 'v2']])
+})
+
+t.test('members stay a group while they change to an image with an unknown name', async (t) => {
+  const group = new Group(layouts.services).deploy('v2', { task: { image: 'custom' } }).run()
+  t.strictSame([group.fewest, group.versions], [2, ['v2', 'v2', 'v2']])
+})
+
+t.test('a scale-down does not keep a member that has just crashed', async (t) => {
+  const group = new Group(layouts.replicas)
+  group.observe(group.serving[0]!, 'failed')
+  t.strictSame(
+    group
+      .run(20)
+      .deploy('v1', { replicas: 1 })
+      .run()
+      .serving.map(({ slot }) => slot),
+    [2],
+  )
+})

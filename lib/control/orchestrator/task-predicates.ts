@@ -11,6 +11,7 @@ import {
   wasDisplaced,
 } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
+import { followsMemberRule } from '../../protocol/store/resources/routed/groups.js'
 import { runsMigration } from '../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
@@ -70,7 +71,20 @@ export function isLingering(view: StoreView, task: Task): boolean {
   const isJob = view.spec(task.service, task.specVersion)?.mode.job !== undefined
   if (task.observed !== 'running' && !(isJob && task.observed === 'starting')) return false
   if (!isOfGlobalService(view, task)) return !node.drain.isExpired
+  if (!node.drain.isExpired && isNeededMember(view, task)) return true
   return [...view.sharesOfNode(node.id)].some((share) => !isOfGlobalService(view, share))
+}
+
+/** True for a global member of clustered software while another is down or stopping, or is on a draining node with a lower id. */
+function isNeededMember(view: StoreView, { service: id, node: own = '' }: Task): boolean {
+  const service = view.service(id)
+  if (service === undefined || !followsMemberRule(view, service)) return false
+  return [...view.tasksOfService(id)].some((task) => {
+    const node = view.node(task.node ?? '')
+    if (node === undefined || node.id === own || isOver(task) || task.desired === 'ready') return false
+    if (node.state === 'down') return node.availability !== 'drain'
+    return node.drain === undefined ? !isServing(task) || node.state !== 'ready' : node.id < own
+  })
 }
 
 /** True for a migration or a pre-deploy task that may have started. Stopping it could leave a schema half changed. */

@@ -37,7 +37,9 @@ export function memberBlockers(node: string, keepsTasks: boolean, { services, ta
       const group = own.filter(({ spec }) => specs.includes(spec))
       const atRisk = group.filter(({ spec }) => spec.availability === undefined).flatMap(workingOf)
       if (!atRisk.some((task) => task.node === node && restartReasonOf(task, keepsTasks, services))) return []
-      const lacking = group.filter((each) => each.stopped || new Set(workingOf(each).map(({ slot }) => slot)).size < each.desired)
+      const lacking = group.filter(
+        (each) => each.stopped || new Set(workingOf(each).map(({ slot }) => slot)).size < each.desired - (each.completed ?? 0),
+      )
       return lacking.map(
         (each) => `a member of ${qualifiedName(each, each.name)} does not work; to go on without it, set ${memberOverride}`,
       )

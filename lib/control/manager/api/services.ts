@@ -117,11 +117,9 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const early = bypassed.map(
         (name) => `${spec.name} is updated without waiting for the migration ${name}, which has not succeeded`,
       )
-      return withWarnings(present(record.id, context), [
-        ...openPortWarnings(record.spec, spec),
-        ...early,
-        ...ofScaleDown(record.id, context),
-      ])
+      // A stack deploy has warned of its open ports before it writes.
+      const opened = context.deploy === undefined ? openPortWarnings(record.spec, spec) : []
+      return withWarnings(present(record.id, context), [...opened, ...early, ...ofScaleDown(record.id, context)])
     },
     'services.restart': async ({ ref }, context) => {
       const service = find(ref, context)

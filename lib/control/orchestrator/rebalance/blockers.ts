@@ -7,11 +7,11 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { claimsOfTask } from '../../../model/traffic/port.js'
+import { followsMemberRule } from '../../../protocol/store/resources/routed/groups.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'
 import { movesAllowed, orderAcrossNodes, policyOf, type RolloutPolicy } from '../rollout/policy.js'
-import { followsMemberRule } from '../stops/members.js'
 import { TaskFreshness } from '../update.js'
 
 export interface RebalanceBlocker {

@@ -2,10 +2,11 @@
 
 import type { Service } from '../../../model/spec/service.js'
 import { instantReports } from '../../../model/tasks/reports.js'
+import { endedByOwnFault, settledMs } from '../../../model/tasks/task.js'
 import { fillTemplates, hasTemplate } from '../../../model/tasks/task-templates.js'
+import { mayBeMember } from '../../../protocol/store/resources/routed/groups.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { type Slot, slotsOf } from '../slots.js'
-import { mayBeMember } from './members.js'
 import { TaskRanking, taskTier } from './task-ranking.js'
 
 /**
@@ -14,7 +15,13 @@ import { TaskRanking, taskTier } from './task-ranking.js'
  */
 export function workingMembersOf(ranking: TaskRanking, taken: readonly Slot[]): readonly Slot[] | undefined {
   if (!mayBeMember(ranking.view, ranking.service)) return undefined
-  const works = ({ tasks }: Slot): boolean => tasks.some((task) => ranking.works(task, taskTier.doubtful) === 'yes')
+  // A member in a crash loop runs much of the time, and one on trial may be about to fail.
+  const works = ({ tasks }: Slot): boolean =>
+    tasks.some(
+      (task, at) =>
+        ranking.works(task, taskTier.canary) === 'yes' &&
+        (ranking.nowMs >= task.observedAtMs + settledMs || !tasks.slice(Math.max(0, at - 1), at).some(endedByOwnFault)),
+    )
   return taken.filter(works).slice(0, ranking.spec.mode.replicas)
 }
 

@@ -3,16 +3,13 @@
  * work. A member is one slot (replica) of one of the group's services.
  */
 
-import { supports } from '../../../model/capabilities.js'
-import { groupKeyOf, hasSeveralMembers, memberOverride } from '../../../model/routed/groups.js'
+import { memberOverride } from '../../../model/routed/groups.js'
 import { isFailing } from '../../../model/spec/health.js'
 import type { Service } from '../../../model/spec/service.js'
 import { isUnderWay, trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { namespaceOf } from '../../../model/tenants/namespace.js'
-import { routedNetworksOf } from '../../../protocol/store/resources/routed/queries.js'
+import { followsMemberRule, groupOf, isRouted } from '../../../protocol/store/resources/routed/groups.js'
 import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
-import type { StoreView } from '../../../protocol/store/view.js'
 import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-predicates.js'
 import { TaskRanking, taskTier } from './task-ranking.js'
 
@@ -32,6 +29,8 @@ interface Member {
   readonly isAway?: boolean
   /** Its service's rollout is replacing it, and has a deadline for that. */
   readonly isUpdated: boolean
+  /** It has had no task on a node before the service's last change. */
+  readonly isNew: boolean
   /** When its state changes by itself. */
   readonly untilMs?: number
 }
@@ -41,26 +40,6 @@ export interface MemberWait {
   readonly untilMs: number | undefined
   /** Nothing under way is certain to end the wait. */
   readonly isLasting: boolean
-}
-
-/** True if the service's replicas are members, unless there is only one. */
-export function mayBeMember(view: StoreView, service: Service): boolean {
-  if (!view.hasRoutedNetworks || !supports(view.cluster, 'memberGroups')) return false
-  return isRouted(view, service.id, service) && groupKeyOf(service.spec) !== undefined
-}
-
-/** The services of this one's group, or undefined if it is in none. */
-export function groupOf(view: StoreView, service: Service): readonly Service[] | undefined {
-  if (!mayBeMember(view, service)) return undefined
-  const key = groupKeyOf(service.spec)
-  const all = key === service.spec.name ? [service] : [...view.servicesIn(namespaceOf(service))]
-  const group = all.filter((each) => groupKeyOf(each.spec) === key && isRouted(view, each.id, each))
-  return hasSeveralMembers(group.map(({ spec }) => spec)) ? group : undefined
-}
-
-/** True if the rule applies to the service's own stops. An explicit budget replaces it. */
-export function followsMemberRule(view: StoreView, service: Service): boolean {
-  return service.spec.availability === undefined && groupOf(view, service) !== undefined
 }
 
 const byRanking = new WeakMap<TaskRanking, Members | undefined>()
@@ -73,10 +52,6 @@ export function membersOf(ranking: TaskRanking): Members | undefined {
   return byRanking.get(ranking)
 }
 
-function isRouted(view: StoreView, service: string, { specVersion }: { readonly specVersion: number }): boolean {
-  return routedNetworksOf(view, view.spec(service, specVersion)?.task).length > 0
-}
-
 /** The members of a group during one plan. It remembers the stops that it allows, which the tables do not have yet. */
 export class Members {
   readonly #ranking: TaskRanking
@@ -84,9 +59,9 @@ export class Members {
 
   constructor(own: TaskRanking) {
     const { view, service, nowMs, reports } = own
-    const rankings = (groupOf(view, service) ?? []).map((each) =>
-      each.id === service.id ? own : new TaskRanking(view, each, nowMs, reports),
-    )
+    // A stopped service with a majority of its own is a set of its own.
+    const group = (groupOf(view, service) ?? []).filter(({ stopped, spec }) => !stopped || (spec.mode?.replicas ?? 1) < 3)
+    const rankings = group.map((each) => (each.id === service.id ? own : new TaskRanking(view, each, nowMs, reports)))
     const slots = rankings.flatMap((ranking) => [...tasksBySlot(ranking)].map(([slot, tasks]) => ({ ranking, slot, tasks })))
     const stops = slots.flatMap(({ tasks }) => (tasks.some(isServing) ? [] : (tasks.findLast(wasStopped)?.stopAtMs ?? [])))
     const electedAtMs = stops.length === 0 ? 0 : stops.reduce((a, b) => Math.min(a, b)) + electionMs
@@ -95,6 +70,9 @@ export class Members {
       service: ranking.service,
       slot,
       isUpdated: isUpdated(ranking.service, tasks),
+      isNew: !tasks.some(
+        (task) => isServing(task) || (task.node !== undefined && task.createdAtMs < ranking.service.updatedAtMs),
+      ),
       ...stateOf(ranking, tasks, electedAtMs),
     }))
   }
@@ -111,10 +89,13 @@ export class Members {
   waitOf(task: Task): MemberWait | undefined {
     const own = this.#own(task.slot)
     // A task from before the network was routed cannot reach the other members.
-    if (own === undefined || own.state === 'down' || !isRouted(this.#ranking.view, task.service, task)) return undefined
+    if (own === undefined || own.state === 'down' || !isRouted(this.#ranking.view, task.service, task.specVersion))
+      return undefined
     const others = this.#members.filter((each) => each !== own)
     const missing = others.filter(({ state }) => state !== 'working')
-    if (2 * missing.filter(({ state }) => state === 'down').length <= this.#members.length) return waitFor(missing)
+    // Two sets of the same server may share a stack, so a service with a majority of its own must have lost that too.
+    const replicas = this.#members.filter(({ service }) => service.id === task.service)
+    if (!hasLostMajority(this.#members) || (replicas.length > 2 && !hasLostMajority(replicas))) return waitFor(missing)
     // The majority is lost, and the update may be what restores it.
     return missing.length < others.length ? undefined : waitFor(missing.filter(({ isStranded }) => !isStranded))
   }
@@ -141,6 +122,12 @@ export class Members {
   }
 }
 
+/** An operator's stop and a scale-up lose no majority. The other members may not even count those slots. */
+function hasLostMajority(members: readonly Member[]): boolean {
+  const counted = members.filter(({ isNew }) => !isNew)
+  return 2 * counted.filter(({ state, service }) => state === 'down' && !service.stopped).length > counted.length
+}
+
 /** Names a member that may take long, if there is one. */
 function waitFor(missing: readonly Member[]): MemberWait | undefined {
   const lasting = missing.find(({ isStranded, isAway, isUpdated, untilMs }) => isStranded || isAway || (!isUpdated && !untilMs))
@@ -161,6 +148,8 @@ function tasksBySlot({ view, service, spec }: TaskRanking): ReadonlyMap<number, 
     if (task.desired !== 'remove' && slots.get(task.slot)?.push(task) === undefined) slots.set(task.slot, [task])
   const count = spec.mode.isGlobal ? 0 : spec.mode.replicas
   for (let slot = 1; slots.size < count; slot++) if (!slots.has(slot)) slots.set(slot, [])
+  // A helper that has done its work, such as one that creates Kafka's topics, only shares the server's image.
+  for (const [slot, tasks] of slots) if (spec.restart.when !== 'any' && tasks.at(-1)?.observed === 'complete') slots.delete(slot)
   return slots
 }
 
@@ -176,7 +165,7 @@ function stateOf(
   ranking: TaskRanking,
   tasks: readonly Task[],
   electedAtMs: number,
-): Omit<Member, 'service' | 'slot' | 'isUpdated'> {
+): Omit<Member, 'service' | 'slot' | 'isUpdated' | 'isNew'> {
   const { view, service, spec, policy, nowMs } = ranking
   const placed = tasks.filter((task) => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task))
   const task = placed.find((each) => isServing(each) && transferHolding(view, each) === undefined)

@@ -230,13 +230,15 @@ function findService(flow: Workflow, ref: string): Promise<Service | undefined> 
  */
 async function replace(flow: Workflow, current: FoundService, spec: ServiceSpec, call: Call): Promise<Service> {
   const { services } = flow.cluster
-  return await services.replace(current.id, spec, current.version, call).catch(async (error: unknown) => {
+  const written = await services.replace(current.id, spec, current.version, call).catch(async (error: unknown) => {
     if (!isOutdated(error) || !current.isRolling) throw error
     const { version, previous, rollout } = await services.get(current.id, flow.call)
     const isRolledBack = rollout?.phase === 'rolling-back' || rollout?.phase === 'rolled-back'
     if (!isRolledBack || !isDeepStrictEqual(previous, current.spec)) throw error
     return await services.replace(current.id, spec, version, call)
   })
+  for (const text of written.warnings ?? []) flow.warn('rollout', text)
+  return written
 }
 
 /** Promotes the canary of a version that was written since the deploy began, so that its rollout continues. */
