@@ -18,7 +18,7 @@ function restartedTask() {
   const pass = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
       await settle()
-      await clock.advance(1_000)
+      clock.advance(1_000)
     }
   }
   return { checks, probe, traffic, pass }
