@@ -102,13 +102,16 @@ export function pendingMigrationsOf(view: StoreView, service: Service): readonly
 
 /**
  * A dependency that a release leaves unchanged keeps running during the migration, so it says nothing about the schema. A version
- * therefore also waits for the migration of its own release or a later one, and for an earlier one that still runs.
+ * therefore also waits for the migrations of its release. It passes only an earlier one that has failed and that its release leaves
+ * out, as a deploy of one service does.
  */
 function indirectMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
   const own = service.hasPassed || isReverted(service) ? undefined : releaseWriting(view, service)
   if (own === undefined || own.outcome === 'succeeded') return []
+  const includes = (name: string) => own.run?.intent.services.some((each) => each.name === name && each.action !== 'leave')
   return pendingMigrationsOf(view, service).filter(
-    ({ release, hasFailed }) => release.stack === own.stack && (release.number >= own.number || !hasFailed),
+    ({ service: name, release, hasFailed }) =>
+      release.stack === own.stack && (release.number >= own.number || !hasFailed || includes(name)),
   )
 }
 

@@ -8,7 +8,7 @@ import { boolean, natural, string } from '../../../../base/wire/decode.js'
 import { levelFor, supports } from '../../../../model/capabilities.js'
 import { minReplicasAwake } from '../../../../model/spec/autoscale.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { hasUpdatesLeft, nextStep } from '../../../../model/stacks/release-run.js'
+import { hasUpdatesLeft, nextStep, writtenBy } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { isProven, isUnderWay } from '../../../../model/tasks/rollout.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -102,7 +102,10 @@ function cancelRelease(draft: StoreDraft, service: Service): void {
     // `run` is the leader's plan for the deploy. Without a next step, it has finished.
     if (run === undefined || nextStep(run) === undefined) continue
     const { action, starts } = run.intent.services.find((each) => each.name === name) ?? {}
-    const isDone = !hasUpdatesLeft(run) && hasWorked
+    // An operator may have updated the service since the release's version worked.
+    const written = writtenBy(run, 'write').get(name)?.specVersion
+    const isDone =
+      !hasUpdatesLeft(run) && (hasWorked || service.kept?.some((each) => each.specVersion === written && each.verdict === 'good'))
     const isAwaited = (action === 'write' && !isDone) || run.takeovers.some((each) => each.name === name)
     if (starts || (stopped === undefined && (isAwaited || !supports(draft.tables.cluster, 'submittedSpecs'))))
       replaceRelease(draft, { ...release, run: { ...run, isCancelled: true, stoppedService: name } })
