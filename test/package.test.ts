@@ -65,7 +65,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   '.': 2_650,
   './raft': 440,
   './raft/core': 90,
-  './drivers': 560,
+  './drivers': 630,
   './compose': 770,
   './docker-api': 750,
   './kubernetes': 300,

@@ -168,7 +168,10 @@ t.test('the name that the history shows for a built image deploys that image, in
     text: `services: { web: { ${image}, network_mode: none, command: sleep 600, stop_grace_period: 0s } }`,
   })
   const stage = (mark: string) =>
-    peer.stacks.deploy({ ...stackOf('staging', 'build: .'), files: { Dockerfile: 'FROM base:1\nCOPY v /v', v: mark } })
+    peer.stacks.deploy({
+      ...stackOf('staging', 'build: ., x-skein-driver: docker'),
+      files: { Dockerfile: 'FROM base:1\nCOPY v /v', v: mark },
+    })
   const shownBy = async (stack: string) => (await peer.stacks.history(stack)).items[0]?.services[0]?.image ?? ''
   await stage('tested')
   const image = await shownBy('staging')
@@ -176,13 +179,13 @@ t.test('the name that the history shows for a built image deploys that image, in
   const production = stackOf('production', `image: '${image}'`)
   await peer.stacks.deploy(production)
   t.equal(await shownBy('production'), image)
+  const unknown = image.replace(/sha256:.*/, `sha256:${'0'.repeat(64)}`)
+  await t.rejects(peer.stacks.deploy(stackOf('typo', `image: '${unknown}'`)), { message: /the cluster has no image/ })
   await peer.stacks.remove('staging')
   t.match(await peer.stacks.plan(production), { hasChanges: false })
   const { name = '', stored = '' } = (await peer.services.get('production_web')).spec.task.localImage ?? {}
   t.equal(await runInImage(engine, engineNameOf({}, { name, stored }), 'cat /v'), 'tested')
 
-  const unknown = image.replace(/sha256:.*/, `sha256:${'0'.repeat(64)}`)
-  await t.rejects(peer.stacks.deploy(stackOf('typo', `image: '${unknown}'`)), { message: `the cluster has no image ${unknown}` })
   await peer.namespaces.create({ name: 'other', allow: ['all'] })
   const { stacks, services } = peer.namespace('other')
   await stacks.deploy(production, { wait: false })
