@@ -157,6 +157,8 @@ export const capabilities = {
   submittedSpecs: { level: 10, description: 'judging a release by the specs that were submitted' },
   releaseMessages: { level: 10, description: 'the message of a release' },
   memberGroups: { level: 10, description: 'stopping the members of clustered software one at a time' },
+  lastWork: { level: 10, description: "keeping the quorum for an app's last work" },
+  postponedJobs: { level: 10, description: 'putting a job off' },
   routedMtus: { level: 10, description: 'deriving, probing and changing the MTU of a routed network' },
 } as const satisfies Record<string, CapabilityRow>
 

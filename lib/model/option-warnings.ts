@@ -37,6 +37,13 @@ export class OptionWarnings {
     this.#warn(call, option, `${call}: ${option}: expected true or false, got ${got}; ${effect}`, o)
   }
 
+  /** Warns of a condition that is present but undefined, as in `{ ifVersion: entry?.version }`. The call then has no condition. */
+  undefinedCondition(call: string, o: unknown, option: string, cure: string): void {
+    if (typeof o !== 'object' || o === null || !(option in o) || Reflect.get(o, option) !== undefined) return
+    const message = `${call}: ${option} is undefined, so the call has no condition; ${cure}. For no condition, leave the option out`
+    this.#warn(call, option, message, o)
+  }
+
   /** Warns that a replica count is ignored when `autoscale` is set. The spec may not have been validated yet. */
   ignoredReplicas(call: string, spec: Partial<ServiceSpec> | undefined, o?: WarningOptions): void {
     if (spec?.autoscale && spec.mode?.replicas !== undefined)

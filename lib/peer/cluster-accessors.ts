@@ -37,6 +37,10 @@ export abstract class ClusterAccessors {
     return this.#app().onLeader
   }
 
+  get onStop() {
+    return this.#app().onStop
+  }
+
   abstract on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
   abstract off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
 

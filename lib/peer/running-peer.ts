@@ -326,7 +326,8 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     if (dir !== undefined) await warnOfNodemon(dir, logger)
     const reason = dir && (await rootRejectionReason(dir))
     if (reason) logger.warn({ dir }, reason)
-    this.#state.directory = await OwnDirectory.open(dir, this.#state.chores, (error) => void this.#fail(error))
+    const deps = { clock: this.#state.chores, logger, signal: this.#state.stopping.signal }
+    this.#state.directory = await OwnDirectory.open(dir, deps, (error) => void this.#fail(error))
   }
 
   #watchFailures(): void {
@@ -445,7 +446,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     if (leaving.blocker !== undefined) throw notRemoved(this.name, leaving.blocker)
   }
 
-  /** Keeps this manager voting while other stopping processes need a quorum to finish their jobs. */
+  /** Keeps this manager voting while other stopping processes need a quorum to finish their work. */
   async #keepQuorum(): Promise<void> {
     const { usableManager: manager, clock, pool, membership } = this.#state
     if (manager === undefined || this.failure !== undefined) return
@@ -505,13 +506,14 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     this.#isUnableToWrite = true
   }
 
-  /** @param workMs The time for jobs and cron runs. Undefined leaves each its own. */
+  /** @param workMs The time for the app's last work, jobs and cron runs. Undefined leaves each its own. */
   async #stop(drain: boolean, timeoutMs: number, failure: unknown, workMs: number | undefined): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
     this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
     // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
     const sessionAtResignation = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
-    this.#holders.finishWork(workMs)
+    if (failure === undefined) this.#state.directory?.announceStop()
+    const lastWork = this.#holders.finishWork(workMs)
     const steps = new StalledSteps(this.#state.clock, this.#state.options.logger, () => this.#state.isDiskStalled)
     await steps.wait(this.#reactivator?.stop())
     const { signal: quorumGone } = this.#quorumGone
@@ -529,6 +531,8 @@ export class RunningPeer extends ClusterAccessors implements Peer {
         quorumGone,
       })
     }
+    // The app's last work may still call the services of this node.
+    if (lastWork !== undefined) await lastWork
     if (this.#isUnableToWrite) await this.#state.ingress?.keepProxy()
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.

@@ -3,7 +3,7 @@ import type { NodeRole } from '../model/nodes/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
 import type { TcpTriage } from '../overlay/swim/index.js'
 import type { Transport } from '../overlay/transport/index.js'
-import type { LeaseOptions, Registration, Turn } from '../protocol/contract/apps/leases.js'
+import type { LeaseOptions, OnStop, Registration, Turn } from '../protocol/contract/apps/leases.js'
 import type { Replication } from '../protocol/contract/apps/machines.js'
 import type { Cluster } from '../protocol/contract/cluster.js'
 import type { Endpoints } from '../protocol/contract/networks.js'
@@ -46,7 +46,7 @@ export interface Dashboard {
 }
 
 /** A process that is a member of the cluster. It also has all the methods of `Cluster`. */
-export interface Peer extends Cluster, Replication, AsyncDisposable {
+export interface Peer extends Cluster, Replication, OnStop, AsyncDisposable {
   /** The id of this peer's node. */
   readonly id: string
   /** The node's name, which is unique in the cluster. */
@@ -76,7 +76,7 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
    */
   onLeader(work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
   /**
-   * Stops the local tasks, transfers leadership and closes all connections and files. Pending calls get 1 s to finish. The node
+   * Runs the work of `onStop`, stops the local tasks, transfers leadership and closes all connections and files. Pending calls get 1 s to finish. The node
    * stays a member of the cluster; `leave` removes it. Idempotent.
    * @throws ERR_SKEIN_INVALID_OPTION, for example for `tasks: 'keep'` on a peer without `dir`
    * @example

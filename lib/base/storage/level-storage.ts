@@ -77,7 +77,7 @@ export class LevelStorage implements Storage {
       throw corrupt(dir, 'CURRENT is missing')
     // Load lazily, so that in-memory peers and clients start without the native module.
     const { ClassicLevel } = await import('classic-level').catch((cause: unknown) => {
-      const message = `dir needs the native module of classic-level, which cannot be loaded. Install it for this platform, and keep it out of a bundle, as with esbuild's --external:classic-level (${messageOf(cause).split('\n')[0]})`
+      const message = `dir needs the native module of classic-level, which cannot be loaded. Add classic-level to your app's own dependencies, as with pnpm add classic-level, and keep it out of a bundle, as with esbuild's --external:classic-level (${messageOf(cause).split('\n')[0]})`
       throw new SkeinError('ERR_SKEIN_MODULE_MISSING', message, { module: 'classic-level' }, { cause })
     })
     const level: LevelDatabase = new ClassicLevel(dir, { keyEncoding: 'view', valueEncoding: 'view' })

@@ -20,6 +20,7 @@ export function namespacesOver(calls: ClientCalls): Namespaces {
     list: async (filter = {}, o) => await call('namespaces.list', ...byFilter('namespaces.list', filter, o)),
     async update(name, change, o) {
       rejectUnknownOptions('namespaces.update', change, ['version', ...settingKeys])
+      calls.warnings.undefinedCondition('namespaces.update', change, 'version', 'pass the version that you have read')
       const { labels = {}, version, ...settings } = change
       return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },

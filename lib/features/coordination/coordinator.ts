@@ -15,10 +15,12 @@ import { leaderDuty } from '../../model/apps/lease.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import type {
   Coordination,
+  CronRegistration,
   Duty,
   LeaseOptions,
   Lock,
   LockOptions,
+  OnStop,
   Registration,
   Turn,
 } from '../../protocol/contract/apps/leases.js'
@@ -29,6 +31,7 @@ import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpectedOptionError } from './duty-options.js'
 import { type DutyOffer, DutyRunner, holdForWork, runStopMs } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
+import { LastWork } from './last-work.js'
 import { LeasePool } from './lease-pool.js'
 import { holderKey, type LeaseProvider } from './lease-provider.js'
 import { acquireLock, unlessHeld } from './lock.js'
@@ -43,12 +46,15 @@ const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
 interface FinishingWork {
   readonly jobs: readonly Promise<void>[]
   readonly runs: readonly Promise<void>[]
+  /** Undefined unless the app has used `onStop`. */
+  readonly lastWork: Promise<void> | undefined
 }
 
 export class Coordinator {
   readonly #deps: HolderDeps
   readonly #pool: LeasePool
   readonly #locks: OwnLocks
+  readonly #lastWork: LastWork
   readonly #warnings: OptionWarnings
   readonly #rejectionQueue: RejectionQueue
   /** One runner for each registered duty. A stopped one stays until its duty has been released. */
@@ -70,6 +76,7 @@ export class Coordinator {
     this.#pool = new LeasePool(deps)
     this.#rejectionQueue = new RejectionQueue(deps)
     this.#locks = new OwnLocks(deps)
+    this.#lastWork = new LastWork(deps, this.#pool)
     this.#warnings = new OptionWarnings(deps.logger)
     setMaxListeners(0, this.#workFinished.signal)
     // Attached to the public object under a symbol, so that `skein/queue` and `skein/cache` can use these leases.
@@ -151,6 +158,8 @@ export class Coordinator {
     return this.#register(work, { label, wanted: { name: leaderDuty, kind: 'leader' }, terms, hold: holdForWork(work) })
   }
 
+  readonly onStop: OnStop['onStop'] = (work) => this.#lastWork.add(work)
+
   /** @param term The Raft term in which this peer leads, or undefined if it does not lead. */
   leadsIn(term: number | undefined): void {
     if (this.#workFinished.signal.aborted) return
@@ -165,7 +174,8 @@ export class Coordinator {
 
   /** The app's functions that a stop waits for. */
   get handlers(): readonly HandlerGroup[] {
-    return [this.#lockBodies, ...this.#workers.values(), ...Array.from(this.#runners, ({ handlers }) => handlers)]
+    const ofRunners = Array.from(this.#runners, ({ handlers }) => handlers)
+    return [this.#lastWork.handlers, this.#lockBodies, ...this.#workers.values(), ...ofRunners]
   }
 
   get hasLeaderWork(): boolean {
@@ -195,12 +205,18 @@ export class Coordinator {
   }
 
   /**
-   * Starts no more jobs or cron runs, and aborts those that still run after their time. See `GracefulStop`. Never rejects.
+   * Runs the app's last work, starts no more jobs or cron runs, and aborts what still runs after its time. See `GracefulStop`.
+   * Never rejects.
    * @param timeoutMs Replaces the default times. A later call can only shorten the wait.
    */
   finishWork(timeoutMs = this.#stopTimeoutMs): FinishingWork {
-    this.#takesJobs = false
     this.#stopTimeoutMs = timeoutMs
+    if (this.#takesJobs) this.#announceHeldClaims()
+    this.#takesJobs = false
+    return { lastWork: this.#lastWork.finish(timeoutMs), ...this.#finishJobs(timeoutMs) }
+  }
+
+  #finishJobs(timeoutMs: number | undefined): Omit<FinishingWork, 'lastWork'> {
     const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
     return {
       jobs: [...this.#workers.keys()].map((finish) => finish(timeoutMs)),
@@ -208,8 +224,14 @@ export class Coordinator {
     }
   }
 
+  /** The holder of a lock or a singleton may also write when its signal aborts. */
+  #announceHeldClaims(): void {
+    const duties = [...this.#runners].flatMap(({ offer, lease }) => (offer.wanted.kind === 'schedule' ? [] : lease))
+    for (const lease of new Set([...this.#locks.leases, ...duties])) void lease?.expectLastWork('running')
+  }
+
   /**
-   * Lets queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
+   * Lets the app's last work, queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
    * released, and ends the leases. Never rejects. Idempotent.
    * @param quorumGone Aborts when too few managers remain to respond.
    * @param together The coordinators of the process's namespaces, which stop now too. Their work is awaited as well.
@@ -222,17 +244,18 @@ export class Coordinator {
   async #stop(quorumGone: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
     const { jobs, runs } = this.#finishOnce()
     if (jobs.length + runs.length > 0) {
-      // Without a quorum, no completion could commit.
-      const unlisten = whenAborted(quorumGone, () => this.finishWork(0))
+      // Without a quorum, no completion could commit. The app's last work goes on, because it may write elsewhere.
+      const unlisten = whenAborted(quorumGone, () => this.#finishJobs(0))
       void Promise.all([...jobs, ...runs]).then(unlisten)
     }
-    if (jobs.length > 0) await Promise.all(jobs)
+    const all = [...new Set([this, ...together])]
+    const first = [...jobs, ...all.flatMap((each) => each.#finishOnce().lastWork ?? [])]
+    if (first.length > 0) await Promise.all(first)
     const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
     // Leader work goes on for now, because no other peer can take it over while this one leads.
     for (const runner of this.#runners) if (runner.offer.wanted.kind === 'singleton') void stop(runner)
     // A job or cron run of any namespace may need this one's locks, job results and queue events.
-    const all = [...new Set([this, ...together])]
-    const work = all.flatMap((each) => Object.values(each.#finishOnce()).flat())
+    const work = all.flatMap((each) => [...each.#finishOnce().jobs, ...each.#finishOnce().runs])
     if (work.length > 0) await Promise.all(work)
     const runners = [...this.#runners]
     const released = Promise.all(runners.map(stop))
@@ -269,7 +292,7 @@ export class Coordinator {
     return await acquireLock(this.#deps, this.#pool, this.#locks, name, o)
   }
 
-  #register(work: unknown, offer: DutyOffer): Registration {
+  #register(work: unknown, offer: DutyOffer): CronRegistration {
     const [{ label }, { name, kind }] = [offer, offer.wanted]
     if (typeof work !== 'function') throw unexpectedOptionError(label, 'work', 'expected a function', work)
     rejectGenerator(`${label}: work`, work)
@@ -281,13 +304,29 @@ export class Coordinator {
     else this.#named.set(name, runner)
     if (kind !== 'leader' || this.#leadingTerm !== undefined) runner.start()
     this.#prepareToLead()
-    const stop = async (): Promise<void> => {
+    const stop = async (o?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
       this.#leaderWork.delete(runner)
       if (this.#named.get(name) === runner) this.#named.delete(name)
-      const released = runner.stop('the app withdrew the work').then(() => void this.#runners.delete(runner))
-      await awaitStop(released, [runner.handlers])
+      const [graceMs, reason] = [this.#graceOf(offer, o), 'the app withdrew the work']
+      const finished =
+        graceMs === undefined ? runner.stop(reason) : runner.finish(graceMs, reason).then(() => runner.stop(reason))
+      await awaitStop(
+        finished.then(() => void this.#runners.delete(runner)),
+        [runner.handlers],
+      )
     }
-    return { stop, [Symbol.asyncDispose]: stop, [Symbol.dispose]: () => void stop() }
+    return { stop, [Symbol.asyncDispose]: () => stop(), [Symbol.dispose]: () => void stop() }
+  }
+
+  /** The time that a registration's `stop` gives its run. It never throws, and as a listener it may receive anything. */
+  #graceOf({ label, wanted }: DutyOffer, o: { readonly timeoutMs?: unknown } | undefined): number | undefined {
+    this.#warnings.bareNumber(`${label}: stop`, o, 'timeoutMs')
+    const timeoutMs = o?.timeoutMs
+    if (timeoutMs === undefined) return undefined
+    if (wanted.kind === 'schedule' && typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs
+    const problem = wanted.kind === 'schedule' ? 'expected a number of milliseconds' : 'only a cron job has this option'
+    this.#warnings.ofWrite(`${label}: stop: timeoutMs: ${problem}, so the work is aborted at once`)
+    return undefined
   }
 
   #rejectTaken(label: string, name: string): void {

@@ -19,6 +19,7 @@ import { runErrorCharsMax } from '../../model/apps/lease.js'
 import type { ClaimGrant, Turn } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
 import { GracefulStop } from './graceful-stop.js'
+import type { HeldLease } from './held-lease.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
 import type { LockLosses } from './lock-losses.js'
@@ -76,6 +77,11 @@ export class DutyRunner {
     return this.#settled
   }
 
+  /** The lease under which this process has the turn, if it has. */
+  get lease(): HeldLease | undefined {
+    return this.#turn?.claim.lease
+  }
+
   /** Resolves when the cluster first knows of the offer. */
   get queued(): Promise<void> {
     return this.#queued.promise
@@ -97,14 +103,14 @@ export class DutyRunner {
   }
 
   /** For a schedule: starts no further run, and stops once the current run has finished or `withinMs` has passed. Never rejects. */
-  async finish(withinMs: number): Promise<void> {
+  async finish(withinMs: number, reason = 'this process is stopping'): Promise<void> {
     if (this.#turn !== undefined) {
       const { claim, over } = this.#turn
       claim.yield()
       const running = this.#signal === undefined ? [] : [{ lease: claim.lease, work: claim.ticket }]
       await this.#gracefulStop.wait(running, Promise.race([over, this.handlers.deadlocked.promise]), withinMs)
     }
-    void this.stop('this process is stopping')
+    void this.stop(reason)
   }
 
   /** Treats an abort as noticed by the work, so that an aborted run does not count as a success when it returns. */

@@ -80,6 +80,16 @@ export class HeldLease {
     return this.#renewer.renewal.hasHandBack === true
   }
 
+  /** True from feature level 10, at which a handler can also put its job off. */
+  get hasLastWork(): boolean {
+    return this.#renewer.renewal.hasLastWork === true
+  }
+
+  /** Asks stopping managers to keep their quorum for this process, if the cluster supports that. Never rejects. */
+  async expectLastWork(state: MethodParams<'leases.expectLastWork'>['state']): Promise<void> {
+    if (this.hasLastWork) await this.call('leases.expectLastWork', { lease: this.id, state }).catch(() => undefined)
+  }
+
   /** How long ago the holder stopped trusting the lease. Negative until then. */
   get overdueMs(): number {
     return this.#deps.clock.now() - this.#renewer.renewal.untilMs

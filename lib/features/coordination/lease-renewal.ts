@@ -22,6 +22,8 @@ export interface Renewal {
   readonly keylessMs: number
   /** Set if the cluster supports handing work back, which includes announcing a graceful stop. See `LeaseResponse`. */
   readonly hasHandBack?: true
+  /** Set from feature level 10. See `LeaseResponse`. */
+  readonly hasLastWork?: true
 }
 
 export interface LeaseRenewalListener {

@@ -7,6 +7,7 @@ import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { HolderDeps } from './deps.js'
 import { settleMs } from './duty-runner.js'
+import type { HeldLease } from './held-lease.js'
 import { LockLosses } from './lock-losses.js'
 import type { OwnClaim } from './own-claim.js'
 import { WorkSignal } from './work-signal.js'
@@ -64,6 +65,11 @@ export class OwnLocks {
 
   get holdsAny(): boolean {
     return this.#held.size > 0
+  }
+
+  /** The leases of the held locks. */
+  get leases(): readonly HeldLease[] {
+    return Array.from(this.#held.keys(), ({ lease }) => lease)
   }
 
   rejectFurther(reason: Error): void {

@@ -203,12 +203,13 @@ class Renewer implements LeaseRenewal {
     }
   }
 
-  #renewalOf({ wallMs, isKeyless, hasHandBack }: Omit<MethodResult<'leases.renew'>, 'sent'>): Renewal {
+  #renewalOf({ wallMs, isKeyless, hasHandBack, hasLastWork }: Omit<MethodResult<'leases.renew'>, 'sent'>): Renewal {
     return {
       untilMs: this.#renewedMs + trustedFraction * this.ttlMs,
       wallOffsetMs: wallMs - this.#deps.clock.now(),
       keylessMs: isKeyless ? this.#renewedMs : Number.NEGATIVE_INFINITY,
       ...(hasHandBack && { hasHandBack }),
+      ...(hasLastWork && { hasLastWork }),
     }
   }
 

@@ -6,6 +6,9 @@
 import { getEventListeners } from 'node:events'
 import { leaseCheckedSignal } from './own-claim.js'
 
+/** On Bun, `fetch` and `AbortSignal.any` follow a signal without a trace, so there every abort counts as noticed. */
+const isNode = process.versions.bun === undefined && process.versions.deno === undefined
+
 export class WorkSignal {
   readonly #controller = new AbortController()
   readonly signal: AbortSignal = this.#controller.signal
@@ -46,7 +49,7 @@ export class WorkSignal {
     const isFollowed = Object.getOwnPropertySymbols(this.signal).some(
       (key) => /depend[ae]nt/i.test(key.description ?? '') && Reflect.get(this.signal, key) !== undefined,
     )
-    if (isFollowed || getEventListeners(this.signal, 'abort').length > 0) this.#markSeen()
+    if (!isNode || isFollowed || getEventListeners(this.signal, 'abort').length > 0) this.#markSeen()
     this.#controller.abort(reason)
     this.#isAborted = true
   }

@@ -81,6 +81,7 @@ export function kvOver(
     const head = headOf(name, o, putOptions, nextPutId)
     // Warns if the caller passed a number in place of the options object.
     warnings.bareNumber(name, o, 'ttlMs')
+    warnings.undefinedCondition(name, o, 'ifVersion', "for a key that may be missing, write entry?.version ?? 'absent'")
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: copyBytes(value), ...conditionOf(o) }, name)
     if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
@@ -115,6 +116,7 @@ export function kvOver(
     },
     async delete(key, o, ...extra) {
       warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
+      warnings.undefinedCondition('kv.delete', o, 'ifVersion', "skip the delete if the key was 'absent' when you read it")
       await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
     },
     list(prefix, o, ...extra) {

@@ -10,6 +10,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
 import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
+import { levelFor } from '../../model/capabilities.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
@@ -21,6 +22,7 @@ import { AttemptActivity } from './activity/attempt-activity.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
+import { isRetryLater } from './retry-later-error.js'
 import type { AttemptStarter } from './starter.js'
 import type { Stopwatch } from './stopwatches.js'
 import { attemptChannel, traced } from './tracing.js'
@@ -28,7 +30,7 @@ import type { Job } from './types.js'
 
 /**
  * `outcome` is `completed`, `failed`, `final` (no retry) or `timeout`. `released` and `unstarted` hand the job back without
- * counting a failure.
+ * counting a failure. With `delayMs`, the handler has put the job off.
  */
 export type AttemptOutcome = Omit<MethodParams<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
@@ -309,6 +311,10 @@ export class JobAttempt {
   }
 
   #failure(thrown: unknown): AttemptOutcome {
+    if (isRetryLater(thrown))
+      return this.#lease.hasLastWork
+        ? { outcome: 'released', delayMs: thrown.delayMs }
+        : this.#failure(new Error(`RetryLaterError needs feature level ${levelFor('postponedJobs')}; see skein level show`))
     this.#thrown = thrown
     // A leader that sends no `failuresLeft` is too old to store stacks.
     const stack = this.taken[5] === undefined ? '' : stackText(thrown)

@@ -5,6 +5,7 @@
  */
 export { FinalError } from './final-error.js'
 export { createQueue } from './queue.js'
+export { RetryLaterError } from './retry-later-error.js'
 export type {
   AddedJob,
   AddedSchedule,

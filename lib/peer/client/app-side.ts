@@ -29,10 +29,11 @@ export interface LeaseHolders {
   /** The app's functions that a stop waits for. Absent if they run in another thread. */
   readonly handlers?: readonly HandlerGroup[]
   /**
-   * Starts no more queue jobs or cron runs, and aborts those that still run after their time.
+   * Runs the app's last work, starts no more queue jobs or cron runs, and aborts what still runs after its time.
    * @param timeoutMs Replaces the default times.
+   * @returns Resolves when the last work has ended, and never rejects. Undefined if there is none.
    */
-  finishWork(timeoutMs: number | undefined): void
+  finishWork(timeoutMs: number | undefined): Promise<void> | undefined
   /**
    * Lets jobs and cron runs finish, aborts the remaining work, and ends the leases.
    * @param quorumGone Aborts when too few managers remain to respond, which cuts the wait short.
@@ -47,6 +48,7 @@ const pollIntervalMs = 5
 export class AppSide implements LeaseHolders {
   readonly api: Cluster & Replication
   readonly onLeader: Coordinator['onLeader']
+  readonly onStop: Coordinator['onStop']
   readonly #coordinator: Coordinator
   readonly #namespaces: NamespaceApis
   readonly #calls: CallQueue
@@ -63,6 +65,7 @@ export class AppSide implements LeaseHolders {
     this.#clock = clock
     this.api = api
     this.onLeader = coordinator.onLeader
+    this.onStop = coordinator.onStop
     this.#coordinator = coordinator
   }
 
@@ -82,8 +85,9 @@ export class AppSide implements LeaseHolders {
     return [this.#coordinator, ...this.#namespaces.coordinators()].flatMap(({ handlers }) => handlers)
   }
 
-  finishWork(timeoutMs: number | undefined): void {
-    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(timeoutMs)
+  finishWork(timeoutMs: number | undefined): Promise<void> | undefined {
+    for (const each of this.#namespaces.coordinators()) each.finishWork(timeoutMs)
+    return this.#coordinator.finishWork(timeoutMs).lastWork
   }
 
   /**
@@ -104,10 +108,10 @@ export class AppSide implements LeaseHolders {
   asClient(close: () => Promise<void>): Client {
     // `stop` may be used as a listener. It then receives a signal name or an event, neither of which has `timeoutMs`.
     const stop = (o?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
-      if (typeof o?.timeoutMs === 'number' && o.timeoutMs >= 0) this.finishWork(o.timeoutMs)
+      if (typeof o?.timeoutMs === 'number' && o.timeoutMs >= 0) void this.finishWork(o.timeoutMs)
       return awaitHostStop(close(), this.handlers)
     }
-    return { ...this.api, stop, [Symbol.asyncDispose]: stop }
+    return { ...this.api, onStop: this.onStop, stop, [Symbol.asyncDispose]: stop }
   }
 
   async stop(quorumGone?: AbortSignal): Promise<void> {

@@ -4,6 +4,7 @@ import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/in
 import { DiskWatch } from '../../runtime/agent/stored/disk-watch.js'
 import { DirGuard } from './dir-guard.js'
 import { ignoreInGit } from './git-ignore.js'
+import { afterPredecessor, type PredecessorDeps, setStopping } from './predecessor.js'
 import { openStateDir, type StateDir } from './state-dir.js'
 
 /** A peer's storage: a directory with a database, or memory only. */
@@ -14,6 +15,7 @@ export class OwnDirectory {
   readonly disk = new DiskWatch()
   readonly #guard: DirGuard | undefined
   #stopDiskWatch: (() => void) | undefined
+  #announced: Promise<void> | undefined
 
   private constructor(dir: StateDir | undefined, storage: Storage, guard: DirGuard | undefined) {
     this.dir = dir
@@ -25,15 +27,15 @@ export class OwnDirectory {
    * @param lost called if the directory is removed or replaced while the peer runs
    * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_CORRUPT
    */
-  static async open(path: string | undefined, clock: Clock, lost: (error: unknown) => void): Promise<OwnDirectory> {
+  static async open(path: string | undefined, deps: PredecessorDeps, lost: (error: unknown) => void): Promise<OwnDirectory> {
     if (path === undefined) return new OwnDirectory(undefined, new MemoryStorage(), undefined)
     const dir = await openStateDir(path)
     // Opening the database locks the directory, so it must come before any other access. A damaged database can be emptied: a
     // manager rebuilds its state from the log, and the managers resend a node's tasks.
-    const storage = await LevelStorage.open(dir.db, { whenDamaged: 'empty' })
+    const storage = await afterPredecessor(dir, () => LevelStorage.open(dir.db, { whenDamaged: 'empty' }), deps)
     await ignoreInGit(path)
     const guard = await DirGuard.open(path)
-    guard?.watch(clock, lost)
+    guard?.watch(deps.clock, lost)
     const directory = new OwnDirectory(dir, storage, guard)
     directory.disk.follow(() => storage.currentWrite)
     return directory
@@ -59,8 +61,16 @@ export class OwnDirectory {
     await this.#guard?.check()
   }
 
+  /** Makes the next peer on this directory wait for `close`. */
+  announceStop(): void {
+    if (this.dir !== undefined) this.#announced ??= setStopping(this.dir, true)
+  }
+
   async close(): Promise<void> {
+    const { dir } = this
     this.#stopDiskWatch?.()
+    if (dir !== undefined) await this.#announced?.then(() => setStopping(dir, false))
+    this.#announced = undefined
     await this.#guard?.close()
     await this.storage.close()
   }

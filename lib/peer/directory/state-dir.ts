@@ -18,6 +18,7 @@ import { isFirstLevel } from '../../model/capabilities.js'
  * - `tasks/`: task logs, the unpacked code of processes, and the last plan of routed networks
  * - `blobs/`: encrypted files and layers
  * - `proxy/`: the sockets of proxies that outlive the peer (0700)
+ * - `stopping`: exists while the peer stops, so that the next one waits
  * - `.gitignore`: keeps all this out of a repository
  * - `control.json`: how the CLI reaches the running peer (0600)
  */

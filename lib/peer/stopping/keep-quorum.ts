@@ -1,9 +1,10 @@
-/** Keeps a stopping voter in Raft while other stopping processes finish their jobs and cron runs, which need a quorum. */
+/** Keeps a stopping voter in Raft while other stopping processes finish their work, which needs a quorum. */
 
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Manager } from '../../control/manager/index.js'
-import { hasHandBack, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
+import { supports } from '../../model/capabilities.js'
+import { hasHandBack, holdsLockOrDuty, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
 export interface StopQuorumView {
@@ -11,7 +12,7 @@ export interface StopQuorumView {
   /** This manager removes itself from the voters, so a smaller majority is enough afterwards. */
   readonly leavesForGood: boolean
   readonly voters: readonly { readonly node: string; readonly isPresent: boolean; readonly isStopping: boolean }[]
-  /** The peers and clients that are running a queue job or a cron job, and whether each has announced that it is stopping. */
+  /** The peers and clients that have work to finish before they stop, and whether each has announced that it is stopping. */
   readonly busy: readonly { readonly node: string; readonly hasAnnounced: boolean }[]
   /** Processes that got their signal together with this one may still be sending their announcements. */
   readonly isEarly: boolean
@@ -28,6 +29,8 @@ export interface QuorumDeps extends Pick<StopQuorumView, 'leavesForGood'> {
 }
 
 const earlyMs = 500
+/** The same for a process that has registered last work. A job would run again, but that work is lost without a quorum. */
+const earlyForLastWorkMs = 3_000
 /** How long this manager waits for its own stop announcement to be applied to its tables. */
 const recordedWithinMs = 1_000
 const pollIntervalMs = 20
@@ -68,6 +71,7 @@ export async function keepQuorum(deps: QuorumDeps): Promise<void> {
 
 function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDeps): StopQuorumView {
   const view = manager.store.view()
+  const isExpected = [...view.leases.all()].some(({ node, lastWork }) => lastWork === 'registered' && node !== manager.node)
   return {
     self: manager.node,
     leavesForGood,
@@ -75,14 +79,19 @@ function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDep
       .voters()
       .map((node) => ({ node, isPresent: isPresent(node), isStopping: view.node(node)?.isStopping === true })),
     busy: busyIn(view),
-    isEarly: clock.now() < beganMs + earlyMs,
+    isEarly: clock.now() < beganMs + (isExpected ? earlyForLastWorkMs : earlyMs),
   }
 }
 
-/** Each process runs its jobs under a lease, whose `stopping` lists the work that it has announced it is stopping. */
+/**
+ * A process is busy while one of its leases has a running job or cron run, a lock or a singleton, or work from `onStop`. The lease
+ * also records the announcement.
+ */
 function busyIn(view: StoreView): StopQuorumView['busy'] {
-  return [...view.leases.all()].flatMap(({ id, node, stopping = [] }) => {
+  const hasLastWork = supports(view.cluster, 'lastWork')
+  return [...view.leases.all()].flatMap(({ id, node, stopping = [], lastWork }) => {
     const work = unfinishedWork(view, id)
-    return work.size === 0 ? [] : { node, hasAnnounced: stopping.some((each) => work.has(each)) }
+    const isBusy = work.size > 0 || lastWork !== undefined || (hasLastWork && holdsLockOrDuty(view, id))
+    return isBusy ? { node, hasAnnounced: lastWork === 'running' || stopping.some((each) => work.has(each)) } : []
   })
 }

@@ -7,7 +7,7 @@ export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
   readonly drain?: boolean | undefined
   /**
-   * Milliseconds allowed for the drain, and for running jobs and open connections to finish. Default 30,000, or the longest
+   * Milliseconds allowed for the drain, and for the work of `onStop`, running jobs and open connections to finish. Default 30,000, or the longest
    * `drainMs` of a service. If you omit it, a job gets its worker's `stopMs`, and a cron run 3 s.
    */
   readonly timeoutMs?: number | undefined

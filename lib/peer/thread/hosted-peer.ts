@@ -71,17 +71,22 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
     if (this.#term !== undefined) for (const lease of this.#host.leases.values()) void lease.connectionBroke?.()
   }
 
-  finishWork(timeoutMs: number | undefined): void {
-    void this.#host.channel.notify('finishWork', timeoutMs)
+  finishWork(timeoutMs: number | undefined): Promise<void> {
+    return this.#unlessHung(this.#host.channel.notify('finishWork', timeoutMs))
+  }
+
+  async stop(quorumGone?: AbortSignal): Promise<void> {
+    const host = this.#host
+    this.hasLeaderWork = (await this.#unlessHung(host.channel.call('stopHolders', undefined, quorumGone))) ?? false
+    host.loseLeases('the peer has stopped')
   }
 
   /** Waits for the app's work, unless the app hangs. */
-  async stop(quorumGone?: AbortSignal): Promise<void> {
-    const [host, hung] = [this.#host, deferred<boolean>()]
-    host.hangObservers.add(() => hung.resolve(false))
-    if (host.hangReason !== undefined) hung.resolve(false)
-    this.hasLeaderWork = await Promise.race([host.channel.call('stopHolders', undefined, quorumGone), hung.promise])
-    host.loseLeases('the peer has stopped')
+  #unlessHung<T>(work: Promise<T>): Promise<T | undefined> {
+    const hung = deferred<undefined>()
+    this.#host.hangObservers.add(() => hung.resolve(undefined))
+    if (this.#host.hangReason !== undefined) hung.resolve(undefined)
+    return Promise.race([work, hung.promise])
   }
 
   /** A hung app cannot run its `onLeader` work, and no other peer will while this one leads. */

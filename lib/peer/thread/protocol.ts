@@ -123,7 +123,8 @@ export interface AppCalls {
   /** Resolves when the reader has taken the item. */
   item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
   run(name: AppFunction): Promise<string | undefined>
-  finishWork(timeoutMs: number | undefined): void
+  /** Resolves when the work of `onStop` has ended. */
+  finishWork(timeoutMs: number | undefined): Promise<void> | undefined
   /** Ends the app's locks, singletons, cron jobs and queue workers. Resolves with whether the app has an `onLeader` callback. */
   stopHolders(nothing: undefined, quorumGone?: AbortSignal): Promise<boolean>
 }

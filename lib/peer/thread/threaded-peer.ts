@@ -220,7 +220,7 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
     const { drain, timeoutMs, tasks } = options
     this.#isStopping = true
     // No job or cron run may start from now on.
-    this.#app.finishWork(timeoutMs)
+    void this.#app.finishWork(timeoutMs)
     const stopRequest = this.#thread.channel.notify('stop', { drain, timeoutMs, tasks })
     await awaitHostStop(
       stopRequest.then(() => this.#ended),
@@ -243,6 +243,8 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
   async #awaitEnd(): Promise<unknown> {
     const end = await this.#thread.channel.call('ended').catch((failure: unknown) => ({ failure, readings: this.#last }))
     this.#last = end.readings
+    // Only after a failure or a hang is any work left.
+    void this.#app.finishWork(0)
     await Promise.all([this.#app.stop(AbortSignal.abort()), this.#thread.close()])
     this.#sampleIfSubscribed()
     return end.failure

@@ -10,7 +10,7 @@ import { type AccessKeys, accessMethods } from './access.js'
 import { type Caches, cacheMethods } from './apps/cache.js'
 import { jobScheduleMethods } from './apps/job-schedules.js'
 import { type KV, kvMethods } from './apps/kv.js'
-import { type Coordination, leaseMethods } from './apps/leases.js'
+import { type Coordination, leaseMethods, type OnStop } from './apps/leases.js'
 import { machineMethods, type Replication } from './apps/machines.js'
 import { type Queues, queueMethods } from './apps/queues.js'
 import { type Topics, topicMethods } from './apps/topics.js'
@@ -215,10 +215,10 @@ export interface Cluster extends Topics, Coordination {
 /**
  * A connection to a cluster from a process that is not a member. `connect` returns it, and it has all the methods of `Cluster`.
  */
-export interface Client extends Cluster, Replication, AsyncDisposable {
-  /** Closes the link, so that the process can exit. Idempotent. */
+export interface Client extends Cluster, Replication, OnStop, AsyncDisposable {
+  /** Runs the work of `onStop`, and closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>
-  /** Gives running cron runs `timeoutMs` to finish, instead of 3 s. Running jobs get at most that long. */
+  /** Gives running cron runs `timeoutMs` to finish, instead of 3 s. Running jobs and the work of `onStop` get at most that long. */
   stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 

@@ -1,10 +1,12 @@
 /**
  * Tests that the socket.io adapter warns when different apps, identified by their package.json names, share the default topic
- * prefix. `counts(n)` waits until a server knows n servers.
+ * prefix, and that it does not wait for a killed server. `counts(n)` waits until a server knows n servers.
  */
+import { fork } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import type { AdapterOptions } from '../../../lib/frontends/adapters/socket-io/index.js'
+import { connect } from '../../../lib/index.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 import { socketServer } from './adapters/socket-io.js'
 import { warnings } from './adapters/support.js'
@@ -26,4 +28,19 @@ t.test('servers of different packages warn if both use the default prefix', asyn
   } finally {
     process.chdir(home)
   }
+})
+
+t.test('fetchSockets does not wait for the heartbeats of a killed peer, also on a client', async (t) => {
+  const peer = await startPeer(t, {})
+  const url = await peer.invite('worker')
+  const client = await connect(url)
+  const options = { silenceMs: 3_600_000 }
+  const servers = [await socketServer(t, peer, 'peer', options), await socketServer(t, client, 'client', options)]
+  t.teardown(() => client.stop())
+  const doomed = fork(new URL('adapters/peer-process.js', import.meta.url), [url])
+  t.teardown(() => doomed.kill('SIGKILL'))
+  await Promise.all(servers.map(({ counts }) => counts(3)))
+  doomed.kill('SIGKILL')
+  for (const names of await Promise.all(servers.map((each) => each.names()))) t.strictSame(names, ['client', 'peer'])
+  await Promise.all(servers.map(({ counts }) => counts(2)))
 })

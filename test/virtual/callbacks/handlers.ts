@@ -78,6 +78,16 @@ export const handlerRows: readonly Row[] = [
   ...dutyRows('Coordination.cron(work)', (peer, work) => peer.cron('often', '*/5 * * * * *', work)),
   ...dutyRows('Peer.onLeader(work)', (peer, work) => peer.onLeader(work)),
   {
+    covers: ['OnStop.onStop(work)'],
+    named: /onStop|awaits the stop/,
+    outcomes: { ...whenThrowing('warns'), never: 'warns', stops: 'warns' },
+    async run({ faulty, startPeer }) {
+      const peer = await startPeer()
+      peer.onStop(faulty(undefined, () => peer.stop()))
+      await peer.stop({ timeoutMs: 20_000 })
+    },
+  },
+  {
     covers: ['WorkOptions.onFailed'],
     named: /onFailed/,
     outcomes: { ...whenThrowing('warns'), stops: 'works' },

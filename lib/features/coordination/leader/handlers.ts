@@ -8,6 +8,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { keyIn, leaseId, nameKey, reserveMs, type WorkRun } from '../../../model/apps/lease.js'
+import { supports } from '../../../model/capabilities.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { LeaseResponse, leaseMethods } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/resources/lease/ops.js'
@@ -40,7 +41,11 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
     return (claim && leases.duty(nameKey(claim))?.runs) ?? []
   }
   // `hasHandBack` tells the holder that the cluster supports announced stops and job reservations.
-  const response = (): LeaseResponse => ({ wallMs: clock.wallMs(), ...(hasHandBack(store.view()) && { hasHandBack: true }) })
+  const response = (): LeaseResponse => ({
+    wallMs: clock.wallMs(),
+    ...(hasHandBack(store.view()) && { hasHandBack: true }),
+    ...(supports(store.view().cluster, 'lastWork') && { hasLastWork: true }),
+  })
   return {
     'leases.open': async ({ nonce, node, epoch, ttlMs: requestedMs, mayExtend }, context) => {
       const ttlMs = mayExtend ? Math.max(requestedMs, defaultElections * electionMs) : requestedMs
@@ -65,6 +70,10 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
     },
     'leases.announceStop': async ({ lease, work }, context) => {
       await submit([{ op: 'lease.stopping', lease, work, ...inNamespace(context.namespace) }], context)
+      return null
+    },
+    'leases.expectLastWork': async ({ lease, state }, context) => {
+      await submit([{ op: 'lease.lastWork', lease, state, ...inNamespace(context.namespace) }], context)
       return null
     },
     'leases.close': async ({ lease, isExpired }, context) => {

@@ -36,6 +36,7 @@ export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined)
   const { wait = true, ifVersion, confirm, acceptsAny = false, allowEmpty = false, message } = o ?? {}
   const planned = checkPlanOptions(flow, o)
   rejectNonBooleans(flow.name, { wait, acceptsAny, allowEmpty })
+  flow.calls.warnings.undefinedCondition(flow.name, o, 'ifVersion', 'pass the version of a plan')
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')

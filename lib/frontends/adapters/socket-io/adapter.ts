@@ -40,9 +40,10 @@ const greetingAfterOutageMs = 1_000
 const closingMs = 1_000
 const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, MessageType.ADAPTER_CLOSE]
 const ignore = (): void => undefined
+const nodeOf = (uid: string): string | undefined => String(uid).split('/')[2]
 
 export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements ChannelListener {
-  /** Begins with the channel's id, which tells other servers where to respond. */
+  /** `CHANNEL/RANDOM/NODE`. The channel's id tells other servers where to respond. A server on a client has no node. */
   protected override readonly uid: string
   /** Its `probe` resolves once the leader has all earlier messages, and rejects if there is no leader. */
   readonly #channel: TopicChannel
@@ -54,6 +55,8 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   readonly #cutOffMs: number
   /** When the leader last accepted a message from this adapter. */
   #reachedMs = systemClock.now()
+  /** The other servers that run on peers, by `uid`, with the time of their last message to all. */
+  readonly #heardMs = new Map<string, number>()
   /** socket.io calls `serverCount` right after `broadcastWithAck`, also for a local broadcast. */
   #isNextCountLocal = false
   #isStarted = false
@@ -61,7 +64,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
 
   constructor(namespace: unknown, channel: TopicChannel, options: Required<ClusterAdapterOptions>) {
     super(namespace, options)
-    this.uid = `${channel.id}/${nanoid(8)}`
+    this.uid = `${channel.id}/${nanoid(8)}/${channel.member?.id ?? ''}`
     this.#channel = channel
     this.#cutOffMs = options.heartbeatTimeout - options.heartbeatInterval
   }
@@ -86,6 +89,9 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   }
 
   receive(message: object): void {
+    const { uid, type } = message as ClusterMessage
+    if (type === MessageType.ADAPTER_CLOSE) this.#heardMs.delete(uid)
+    else if (nodeOf(uid)) this.#heardMs.set(uid, systemClock.now())
     this.onMessage(message as ClusterMessage)
   }
 
@@ -101,6 +107,25 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   /** Cancels the heartbeats, which would keep the process alive. Later messages still report their errors. */
   noticeStop(): void {
     super.close()
+  }
+
+  /**
+   * Says goodbye for the servers of that peer, so that no server waits for their responses. They first get a greeting, because it may
+   * be this peer that is cut off.
+   */
+  noticeGone(node: string): void {
+    const sinceMs = systemClock.now()
+    const silent = () => [...this.#heardMs].filter(([uid, heardMs]) => nodeOf(uid) === node && heardMs < sinceMs)
+    if (silent().length === 0) return
+    super.init()
+    void this.#channel.probe().then(async () => {
+      await pause(systemClock, greetingMs)
+      for (const [uid] of silent()) {
+        const goodbye = { uid, nsp: this.nsp.name, type: MessageType.ADAPTER_CLOSE }
+        this.#send('all', goodbye)
+        this.receive(goodbye)
+      }
+    }, ignore)
   }
 
   // The base class acts locally only after it has published. These four act at once, and so keep their order with `socket.emit`.

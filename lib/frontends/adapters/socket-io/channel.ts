@@ -19,7 +19,18 @@ export interface ChannelListener {
   noticeGap(): void
   /** The peer or client has stopped. */
   noticeStop(): void
+  /** Another peer has failed or stopped. */
+  noticeGone(node: string): void
 }
+
+/** What a peer has, and a client lacks. */
+interface Member {
+  readonly id: string
+  on(event: 'member', listener: MemberListener): unknown
+  off(event: 'member', listener: MemberListener): unknown
+}
+
+type MemberListener = (change: { readonly node: string; readonly state: string }) => void
 
 export interface ChannelSettings {
   readonly prefix: string
@@ -31,6 +42,8 @@ export interface ChannelSettings {
 
 export class TopicChannel {
   readonly id = nanoid()
+  /** Undefined unless the server runs on a peer. */
+  readonly member: Member | undefined
   readonly #topics: Topics
   readonly #settings: ChannelSettings
   readonly #outbox: AdapterOutbox
@@ -39,6 +52,7 @@ export class TopicChannel {
   #listening: AbortController | undefined
 
   constructor(topics: Topics, settings: ChannelSettings) {
+    this.member = 'leading' in topics ? (topics as unknown as Member) : undefined
     this.#topics = topics
     this.#settings = settings
     const { app, deadlineMs } = settings
@@ -50,6 +64,7 @@ export class TopicChannel {
     this.#listeners.set(namespace, listener)
     if (this.#listening !== undefined) return
     this.#listening = new AbortController()
+    this.member?.on('member', this.#onMember)
     const [{ signal }, report] = [this.#listening, (error: unknown) => this.report(error)]
     this.#listen(this.#topicOf('all'), 'receive', signal).catch(report)
     this.#listen(this.#topicOf(this.id), 'receiveResponse', signal).catch(report)
@@ -60,6 +75,11 @@ export class TopicChannel {
     if (this.#listeners.size > 0) return
     this.#listening?.abort()
     this.#listening = undefined
+    this.member?.off('member', this.#onMember)
+  }
+
+  readonly #onMember: MemberListener = ({ node, state }) => {
+    if (state === 'gone' || state === 'left') for (const listener of this.#listeners.values()) listener.noticeGone(node)
   }
 
   /** @param to `all`, or the id of a channel. */

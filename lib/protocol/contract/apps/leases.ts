@@ -8,7 +8,15 @@
  */
 
 import * as v from 'valibot'
-import { claimKinds, claimNameBytesMax, leaderDuty, leaseMsMax, leaseMsMin, runErrorCharsMax } from '../../../model/apps/lease.js'
+import {
+  claimKinds,
+  claimNameBytesMax,
+  lastWorkStates,
+  leaderDuty,
+  leaseMsMax,
+  leaseMsMin,
+  runErrorCharsMax,
+} from '../../../model/apps/lease.js'
 import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
@@ -75,6 +83,34 @@ export interface Lock extends AsyncDisposable {
 export interface Registration extends Disposable, AsyncDisposable {
   /** Withdraws the offer and aborts the work. Resolves when another process can take over. Never rejects. Idempotent. */
   stop(): Promise<void>
+}
+
+/** A cron job that this process has offered to run. */
+export interface CronRegistration extends Registration {
+  /** Withdraws the offer and aborts a run. Resolves when another process can take over. Never rejects. Idempotent. */
+  stop(): Promise<void>
+  /**
+   * Starts no further run, and gives the current one `timeoutMs` to finish before it is aborted.
+   * @since 0.10.0
+   */
+  stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
+}
+
+/** Lets an app do its own last work when its peer or client stops. */
+export interface OnStop {
+  /**
+   * Registers work that `stop()` runs first, such as closing a server and saving what is in memory. Meanwhile calls still work,
+   * locks and singletons are still held, and managers that stop together keep their quorum. All registered functions run at the same
+   * time. `signal` aborts when the stop's `timeoutMs` is over, by default after 30 s. An error is logged.
+   * @returns Dispose of it to withdraw the work.
+   * @since 0.10.0
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED (the stop has begun)
+   * @example
+   * const unsaved = { visits: 7 }
+   * peer.onStop(({ signal }) => peer.kv.increment('visits', unsaved.visits, { signal }))
+   * process.once('SIGTERM', () => peer.stop())
+   */
+  onStop(work: (stop: { readonly signal: AbortSignal }) => unknown): Disposable
 }
 
 /** A process that holds a lock or a duty, or waits for it. */
@@ -217,7 +253,7 @@ export interface Coordination {
    * @example
    * cluster.cron('report', '0 3 * * *', ({ scheduledFor }) => console.log('report of', scheduledFor), { timezone: 'Europe/Rome' })
    */
-  cron(name: string, expression: string, work: (turn: ScheduledTurn) => unknown, o?: CronOptions): Registration
+  cron(name: string, expression: string, work: (turn: ScheduledTurn) => unknown, o?: CronOptions): CronRegistration
 }
 
 /** Tells a process that its claim now holds the lock or duty. */
@@ -244,6 +280,8 @@ export interface LeaseResponse {
    * its feature level.
    */
   readonly hasHandBack?: true
+  /** The same for the capability `lastWork`, whose level also lets a handler put its job off. */
+  readonly hasLastWork?: true
 }
 
 export const claimNameMessage = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
@@ -321,6 +359,15 @@ export const leaseMethods = {
     access: 'everybody',
     keyRole: 'coordinator',
     level: levelFor('handBack'),
+    lane: 'claims',
+  }),
+  /** Tells stopping managers that the holder needs a quorum for its own stop. See `LeaseRecord.lastWork`. */
+  'leases.expectLastWork': defineMethod({
+    params: v.strictObject({ ...byLease.entries, state: v.picklist(lastWorkStates) }),
+    target: ['lease', 'state'],
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: levelFor('lastWork'),
     lane: 'claims',
   }),
   /** With `isExpired`, the lease's jobs wait a moment for the holder's late reports. */

@@ -11,6 +11,7 @@ import type { SkeinError } from '../../../base/errors.js'
 import { lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
 import { transactionItemsMax } from '../../../model/apps/kv.js'
 import {
+  delayMsMax,
   endOutcomes,
   errorCharsMax,
   isInRange,
@@ -322,6 +323,8 @@ const end = v.strictObject({
   error: v.optional(v.pipe(text, v.maxLength(errorCharsMax))),
   stack: v.optional(v.pipe(text, v.maxLength(stackCharsMax))),
   keys: v.optional(keyChangesSchema),
+  /** With the outcome `released`: the handler has put the job off for this long. */
+  delayMs: v.optional(v.pipe(count, v.maxValue(delayMsMax))),
 })
 
 const notes = atMost(

@@ -50,7 +50,7 @@ export async function deployStack(session: CliSession, loaded: Stack, flags: Dep
       start: flags.start,
       pull: flags.pull,
       build,
-      ifVersion,
+      ...(ifVersion !== undefined && { ifVersion }),
       wait: !detach,
       confirm: isConfirming ? ask : undefined,
       acceptsAny: flags.yes,

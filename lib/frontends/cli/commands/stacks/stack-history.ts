@@ -95,6 +95,7 @@ export async function rollBackStack(session: CliSession, stack: string, flags: R
       if (event.type === 'failed') report(event.result)
       call.onProgress?.(event)
     }
-    return report(await stacks.rollback(stack, { ...call, onProgress, to, start, ifVersion, message, wait: !detach }))
+    const condition = ifVersion === undefined ? {} : { ifVersion }
+    return report(await stacks.rollback(stack, { ...call, ...condition, onProgress, to, start, message, wait: !detach }))
   })
 }

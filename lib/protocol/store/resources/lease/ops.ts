@@ -12,6 +12,7 @@ import {
   keyIn,
   type LeaseClaim,
   type LeaseRecord,
+  lastWorkStates,
   leaseId,
   nameKey,
   ticketKey,
@@ -77,6 +78,14 @@ export const leaseOps = {
       const running = unfinishedWork(draft.tables, lease.id)
       const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
       draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
+    },
+  ),
+  /** A delayed request never undoes `running`. */
+  'lease.lastWork': operationInNamespace(
+    { level: levelFor('lastWork'), fields: { lease: string, state: oneOf(...lastWorkStates) } },
+    (draft, op) => {
+      const lease = leaseOf(draft, op.lease, op.namespace)
+      if (lease.lastWork !== 'running') draft.write({ kind: 'lease', key: lease.id, record: { ...lease, lastWork: op.state } })
     },
   ),
   /** Records the task in which the holder runs. Ignores a task of another cluster or namespace. */

@@ -157,6 +157,11 @@ function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: num
   return Math.min(Math.floor(baseMs * (1 + jitter)), maxMs)
 }
 
+/** Ends an attempt whose handler has put the job off. That is no failure. */
+export function postponeJob(draft: StoreDraft, job: JobRecord, delayMs: number): void {
+  writeJob(draft, withJobState(job, delayMs > 0 ? 'delayed' : 'waiting', draft.atMs + delayMs))
+}
+
 /** Requeues an active job ahead of the waiting jobs, where it was when it was taken. */
 export function requeueAtFront(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
   const oldest = draft.tables.queues.index(job.queue).first('waiting') ?? job

@@ -33,6 +33,7 @@ import {
   completeJob,
   endRevoked,
   failAttempt,
+  postponeJob,
   type QueueTotalsDelta,
   requeueAtFront,
   settleQueue,
@@ -49,10 +50,12 @@ const end = object({
   error: optional(string),
   stack: optional(string),
   keys: optional(keyChanges),
+  delayMs: optional(natural),
 })
 type AttemptReport = Read<typeof end>
 
 const noGrowth = { jobs: 0, bytes: 0 }
+const postponing = { what: 'delayMs', level: levelFor('postponedJobs') }
 
 export const workOps = {
   /**
@@ -80,6 +83,7 @@ export const workOps = {
       takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
     ({ ends, mayBlock }) => {
+      if (ends.some(isPostponed)) return postponing
       if (mayBlock) return { what: 'mayBlock', level: levelFor('handBack') }
       return ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: levelFor('jobControl') } : undefined
     },
@@ -103,7 +107,12 @@ export const workOps = {
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
     },
+    ({ ends }) => (ends.some(isPostponed) ? postponing : undefined),
   ),
+}
+
+function isPostponed(end: AttemptReport): end is AttemptReport & { readonly delayMs: number } {
+  return end.delayMs !== undefined
 }
 
 function tidyAfter(draft: StoreDraft, key: string, ends: number, namespace: string | undefined, counts: QueueTotalsDelta): void {
@@ -143,6 +152,7 @@ function endAttempt(
   // A revoked job was cancelled or replaced during the attempt, so its outcome is ignored. `released` and `unstarted` come from a
   // worker that is stopping, and are not failures. `final` is a failure that allows no retry.
   if (isRevoked(job)) endRevoked(draft, job)
+  else if (isPostponed(end)) postponeJob(draft, job, end.delayMs)
   else if (outcome === 'released') requeueAtFront(draft, job, job.tries)
   else if (outcome === 'unstarted') requeueAtFront(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
   else if (outcome === 'final') failAttempt(draft, job, triesWithError(draft, job, namespace, 'failed', end), 'final', counts)
