@@ -48,6 +48,13 @@ t.test('the OpenTelemetry recipe of job-progress.md prints what the page shows',
   t.equal(stdout, blocks(guide, 'text')[0])
 })
 
+t.test('frameworks.md prints the files of its examples as they are', async (t) => {
+  const guide = page('guides/frameworks')
+  for (const code of blocks(guide, 'js')) t.equal(code, read(`examples/next-app/${/^\/\/ (\S+)/.exec(code)?.[1]}`))
+  const files = ['skein.module', 'main', 'invoice-worker.module'].map((name) => read(`examples/nest-app/src/${name}.ts`))
+  t.strictSame(blocks(guide, 'ts').slice(0, 3), files)
+})
+
 t.test('every JavaScript block parses', async (t) => {
   for (const path of documents) {
     for (const input of blocks(read(path), 'js')) {
@@ -61,7 +68,11 @@ t.test('every JavaScript block parses', async (t) => {
 const ambientTypes = `declare const peer: import('skein').Peer, cluster: import('skein').Cluster
 declare const app: { get<T>(token: symbol): T; useWebSocketAdapter(adapter: object): void }
 declare module '*/skein.module.js' { const PEER: symbol }
-declare module '*/database.module.js' { class Database { bill(invoice: number): Promise<void> }; class DatabaseModule {} }
+declare module '*/database.module.js' { class Database { bill(invoice: number): Promise<void>; remind(): Promise<void> }; class DatabaseModule {} }
+declare module '*/app.module.js' { class AppModule {} }
+declare module '@nestjs/core' {
+  const NestFactory: { create(module: object): Promise<typeof app & Record<'close' | 'listen', Function>> }
+}
 declare module '@nestjs/common' {
   const Global: Function, Inject: Function, Module: Function
   interface OnApplicationBootstrap {}

@@ -43,7 +43,7 @@ const server = createServer((request, response) => {
     (error) => response.writeHead(503).end(`${error.code}\n`),
   )
 }).listen(Number(PORT), HOST)
+cluster.onStop(() => new Promise((resolve) => server.close(resolve)))
 
 await Promise.race([logShipments(), once(process, 'SIGTERM'), once(process, 'SIGINT')])
-await new Promise((resolve) => server.close(resolve))
 await cluster.stop()

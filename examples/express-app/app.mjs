@@ -68,11 +68,11 @@ app.get('/me', async (request, response) => {
 })
 
 const server = app.listen(Number(PORT), '127.0.0.1')
+peer.onStop(() => new Promise((resolve) => server.close(resolve)))
 
 try {
   const failed = peer.ended.then((error) => error && Promise.reject(error))
   await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT'), failed])
 } finally {
-  await new Promise((resolve) => server.close(resolve))
   await peer.stop()
 }

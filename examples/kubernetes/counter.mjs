@@ -29,8 +29,8 @@ const server = createServer(async (request, response) => {
     response.writeHead(503).end(`${error.code}\n`)
   }
 }).listen(8080)
+peer.onStop(() => new Promise((resolve) => server.close(resolve))) // requests in flight still need the peer
 
 const failure = await Promise.race([peer.ended, terminated])
-await new Promise((resolve) => server.close(resolve)) // requests in flight need the peer, so it stops last
 await peer.stop()
 if (failure instanceof Error) throw failure

@@ -73,12 +73,11 @@ const server = createServer(async (request, response) => {
     response.end(error.message)
   }
 }).listen(Number(PORT), '127.0.0.1')
+peer.onStop(() => server.close().closeAllConnections())
 
 try {
   const failed = peer.ended.then((error) => error && Promise.reject(error))
   await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT'), failed])
 } finally {
-  server.close()
-  server.closeAllConnections()
   await peer.stop()
 }

@@ -46,8 +46,16 @@ export async function openDocument(kv, name, { signal, fence }) {
     if (decoding.readVarUint(decoder) !== syncMessage) return socket.send(data)
     const [type, body] = [decoding.readVarUint(decoder), decoding.readVarUint8Array(decoder)]
     if (type === sync.messageYjsSyncStep1) socket.send(encode((encoder) => sync.writeSyncStep2(encoder, doc, body)))
-    else if (sizeBytes + body.length > documentBytesMax) disconnect(socket, 1009, 'the document is too large')
+    else if (!fits(body)) disconnect(socket, 1009, 'the document is too large')
     else Y.applyUpdate(doc, body)
+  }
+
+  /** An update may replace as much as it adds, so near the limit it is tried on a copy. */
+  function fits(update) {
+    if (sizeBytes + update.length <= documentBytesMax) return true
+    const copy = new Y.Doc()
+    for (const each of [Y.encodeStateAsUpdate(doc), update]) Y.applyUpdate(copy, each)
+    return Y.encodeStateAsUpdate(copy).length <= documentBytesMax
   }
 
   function disconnect(socket, code, reason) {
@@ -76,7 +84,8 @@ export async function openDocument(kv, name, { signal, fence }) {
       clearInterval(timer)
       for (const socket of sockets) disconnect(socket, 1012, 'the document is moving')
       await saving
-      await saveEdits().finally(() => log('closed'))
+      await saveEdits()
+      log('closed')
     },
   }
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { createServer, STATUS_CODES } from 'node:http'
 import { finished } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createProxyServer } from 'httpxy'
 import { createPeer } from 'skein'
 import { WebSocketServer } from 'ws'
@@ -24,22 +25,28 @@ const proxy = createProxyServer({ headers: { 'x-room-forwarded': '1' }, proxyTim
 proxy.on('proxyReqWs', (outgoing, _request, socket) => {
   outgoing.on('upgrade', (_response, upstream) => finished(socket, () => upstream.destroy()))
 })
+// Node would hold the headers back until the first byte of the body, which an event stream may send much later.
+proxy.on('proxyRes', (_incoming, _request, response) => setImmediate(() => response.writableEnded || response.flushHeaders()))
 const webSockets = new WebSocketServer({ noServer: true, maxPayload: documentBytesMax })
 
 /** Resolves with the local `room`, the owner's `address`, or an error `status`. */
 async function route({ url, headers }) {
   const name = /^\/documents\/([\w-]{1,100})(\?|$)/.exec(url)?.[1]
   if (!name) return { status: 404 }
-  const found = await owners.find(name).catch(() => ({ status: 503 }))
+  const found = await owners.find(name).catch((error) => {
+    console.error(error.message)
+    return { status: 503 }
+  })
   // Addresses can be stale, so a second hop could become a loop.
   return found.address && headers['x-room-forwarded'] ? { status: 421 } : found
 }
 
-let isLeaving = false
+let isStopping = false
 const server = createServer(async (request, response) => {
   const send = (type, body) => response.writeHead(200, { 'content-type': `${type}; charset=utf-8` }).end(body)
   const fail = (status) => (response.headersSent ? response.destroy() : response.writeHead(status).end())
-  if (request.url === '/ready') return response.writeHead(peer.ready() && !isLeaving ? 200 : 503).end()
+  if (isStopping) response.setHeader('connection', 'close')
+  if (request.url === '/ready') return response.writeHead(peer.ready() ? 200 : 503).end()
   if (request.url === '/editor.js') return send('text/javascript', script)
   if (/^\/[\w-]{0,100}(\?|$)/.test(request.url)) return send('text/html', page)
   const { room, address, status } = await route(request)
@@ -48,7 +55,9 @@ const server = createServer(async (request, response) => {
   else fail(status)
 })
 
+const upgraded = new Set()
 server.on('upgrade', async (request, socket, head) => {
+  upgraded.add(socket.once('close', () => upgraded.delete(socket)))
   const fail = (status) =>
     socket.bytesWritten > 0 ? socket.destroy() : socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n\r\n`)
   const limitIdleTime = () => socket.setTimeout(40_000, () => socket.destroy()) // browsers send a heartbeat every 15 s
@@ -60,16 +69,18 @@ server.on('upgrade', async (request, socket, head) => {
   limitIdleTime()
 })
 
-const sockets = new Set()
-server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
 server.listen(Number(PORT), HOST)
 
+// Meanwhile `owners` saves and closes this instance's documents.
+peer.onStop(async () => {
+  isStopping = true
+  await sleep(1000) // requests are still forwarded, until the balancer has noticed
+  const closed = new Promise((resolve) => server.close(resolve))
+  for (const socket of upgraded) socket.destroy() // their browsers reconnect to another instance
+  setTimeout(() => server.closeAllConnections(), 5000).unref() // requests may finish, but an event stream never does
+  await closed
+})
+
 const failure = await Promise.race([peer.ended, once(process, 'SIGTERM'), once(process, 'SIGINT')])
-isLeaving = true
-await owners.drain() // saves every document while its lock still holds
-setTimeout(() => {
-  for (const socket of sockets) socket.destroy() // forwarded WebSockets would keep the server open
-}, 1000).unref()
-await new Promise((resolve) => server.close(resolve))
 await peer.stop()
 if (failure instanceof Error) throw failure

@@ -37,8 +37,8 @@ const server = createServer(async (request, response) => {
   ])
   response.writeHead(status, { 'content-type': 'text/plain' }).end(body)
 }).listen(Number(PORT), '127.0.0.1')
-// Requests in flight need the peer, so the server closes first.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => server.close(() => peer.stop()))
+peer.onStop(() => new Promise((resolve) => server.close(resolve))) // requests in flight still need the peer
+for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => void peer.stop())
 
 // The loop ends when the peer stops.
 for await (const change of peer.kv.watch(prefix, { since })) {

@@ -101,6 +101,7 @@ const named = {
     'system/docs-site',
     'system/reports-example',
     'system/rooms-example',
+    'examples/rooms-stop',
     'system/bullmq/',
     'system/routed/etcd',
     'system/routed/faults',

@@ -2,7 +2,7 @@
  * Tests the parts of examples/rooms that need no other package. Each room is owned by one app instance, which holds its lock. The
  * bigints passed to `load` and `save` are fencing tokens. test/system/rooms-example runs the editor.
  */
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { connect } from '../../lib/index.js'
 import { eventually, startPeer } from '../cluster/support.js'
 import { blocks, read } from '../documents.js'
@@ -51,4 +51,42 @@ t.test('a room has one owner, closes before it moves, and leaves no lock when it
   isBusy = false
   await eventually('no lock is held', async () => (await peer.locks.list()).items.every(({ holder }) => !holder))
   t.strictSame([steps, errors, await peer.kv.get('owners/a')], [['open', 'close', 'open', 'close'], ['cannot load'], undefined])
+})
+
+async function startInstance(t: Test, prefix: string, address: string, closed: string[] = []) {
+  const client = await connect(await peer.invite('worker'))
+  t.teardown(() => client.stop())
+  const open = (key: string) => ({ isBusy: () => true, close: () => client.kv.put(key, 'saved').then(() => closed.push(key)) })
+  return { client, owners: createOwners(client, { prefix, address, open, onError: t.error }) }
+}
+
+t.test('a key can be looked up without opening it, and released', async (t) => {
+  const closed: string[] = []
+  const [first, second] = [await startInstance(t, 'up/', '1', closed), await startInstance(t, 'up/', '2')]
+  t.strictSame([await first.owners.lookUp('a'), await peer.kv.get('up/a')], [undefined, undefined])
+  const found = await first.owners.find('a')
+  t.strictSame([await first.owners.lookUp('a'), await second.owners.lookUp('a')], [found, { address: '1' }])
+  await second.owners.release('a')
+  t.strictSame(closed, [], 'only the owner can release it')
+  await first.owners.release('a')
+  t.strictSame([closed, await second.owners.lookUp('a')], [['a'], undefined])
+  t.ok((await second.owners.find('a')).room, 'its lock is free')
+})
+
+t.test('a stop saves the rooms, and an instance that drains still names other owners', async (t) => {
+  const closed: string[] = []
+  const [owner, leaving] = [await startInstance(t, 'stop/', '1', closed), await startInstance(t, 'stop/', '2')]
+  await owner.owners.find('a')
+  await leaving.owners.drain()
+  t.strictSame(await leaving.owners.find('a'), { address: '1' })
+  await owner.client.stop()
+  t.strictSame(closed, ['a'])
+})
+
+t.test('an address that several instances share is named', async (t) => {
+  await t.rejects(startInstance(t, 'shared/', 'http://0.0.0.0:8080'), /address http:\/\/0\.0\.0\.0:8080/)
+  const [first, second] = [await startInstance(t, 'shared/', 'same'), await startInstance(t, 'shared/', 'same')]
+  await first.owners.find('a')
+  const refusal = second.owners.find('a', { waitMs: 100 })
+  await t.rejects(refusal, /another instance has published the address same/)
 })

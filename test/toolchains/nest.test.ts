@@ -12,7 +12,7 @@ const versions = [20, 22, 24]
 const nodes = versions.map((version) => `node-${version}@npm:node-${process.platform}-${process.arch}@${version}`)
 const dir = await installProject(t, 'nest', nodes)
 /** The project's Jest tests use two Nest modules that are taken from the manual. */
-const manual = readFileSync(join(root, 'docs/guides/from-redis.md'), 'utf8')
+const manual = readFileSync(join(root, 'docs/guides/frameworks.md'), 'utf8')
 const samples = Array.from(manual.matchAll(/```ts\n(.*?)```/gs), ([, code = '']) => code)
 for (const [file, name] of [
   ['skein', 'SkeinModule'],

@@ -6,10 +6,13 @@
  * fetches the dashboard's files, and requests a password-protected route through the proxy. It prints two results, for a peer in
  * the main thread and for one in a worker thread.
  */
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { expectedTour, installProject, run, slow } from './support.js'
+import { releaseVersion } from '../../lib/base/version.js'
+import { freshDir } from '../cluster/support.js'
+import { blocks, page } from '../documents.js'
+import { expectedTour, installProject, run, runDocCommands, slow } from './support.js'
 
 const dir = await installProject(t, 'pnpm')
 
@@ -20,4 +23,21 @@ t.test('an app completes a job and finds all files', slow, async (t) => {
 t.test("the manual's form of npx passes flags on to skein", slow, async (t) => {
   await run(dir, ['npx', '--no', 'skein', 'lab', '--out', 'lab.html'])
   t.ok(existsSync(join(dir, 'lab.html')))
+})
+
+t.test("pnpm 12 installs skein with the manual's setting, and a bundle finds classic-level with its cure", slow, async (t) => {
+  const [tools, app] = [freshDir(t), freshDir(t)]
+  await runDocCommands(tools, 'npm install --prefix . pnpm@12 esbuild')
+  const settings = ['store', 'cache', 'state'].map((each) => `--config.${each}-dir=${join(tools, each)}`)
+  const pnpm = [process.execPath, join(tools, 'node_modules/pnpm/bin/pnpm.mjs'), '--config.update-notifier=false'] as const
+  const add = (name: string) => run(app, [...pnpm, 'add', ...settings, name])
+  writeFileSync(join(app, 'package.json'), '{ "private": true }')
+  writeFileSync(join(app, 'pnpm-workspace.yaml'), blocks(page('guides/frameworks'), 'yaml')[0]!)
+  writeFileSync(join(app, 'app.mjs'), "import { createPeer } from 'skein'\nawait (await createPeer({ dir: '.skein' })).stop()")
+  await add(join(tools, `skein-${releaseVersion}.tgz`))
+  const bundling = /^\$ npx (esbuild .*)$/m.exec(page('reference/tuning'))?.[1]
+  await run(app, ['sh', '-c', join(tools, 'node_modules/.bin/') + bundling])
+  await t.rejects(run(app, [process.execPath, 'dist.mjs']), /pnpm add classic-level/)
+  await add('classic-level')
+  await t.resolves(run(app, [process.execPath, 'dist.mjs']))
 })

@@ -2,8 +2,8 @@
  * Runs the manual's recipes as they are printed, each in a new project with what its own install command gives today. The files
  * of test/data/toolchains/recipes supply what a recipe leaves to the app, and check the outcome.
  */
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { releaseVersion } from '../../lib/base/version.js'
 import { freshDir } from '../cluster/support.js'
@@ -70,8 +70,8 @@ t.test('the TypeScript blocks compile, and the NestJS app runs', slow, async (t)
   cpSync(join(root, 'test/data/toolchains/nest/src/database.module.ts'), join(dir, 'database.module.ts'))
   const input = "export declare const peer: import('skein').Peer, cluster: import('skein').Cluster\n"
   const files = {
-    'skein.module.ts': blockOf('from-redis', 'class SkeinModule'),
-    'invoice-worker.module.ts': blockOf('from-redis', 'class InvoiceWorkerModule'),
+    'skein.module.ts': blockOf('frameworks', 'class SkeinModule'),
+    'invoice-worker.module.ts': blockOf('frameworks', 'class InvoiceWorkerModule'),
     'events.ts': input + blockOf('events', 'peer.watch({ kinds'),
     'namespaces.ts': input + blockOf('namespaces', "shop.singleton('poller'"),
   }
@@ -82,22 +82,12 @@ t.test('the TypeScript blocks compile, and the NestJS app runs', slow, async (t)
   t.equal(await run(dir, [process.execPath, 'nest.js'], { NODE_ENV: 'test' }), 'tea billed 7,closed\n')
 })
 
-t.test('the Next.js route counts visits', slow, async (t) => {
-  const dir = await install(t, 'next.mjs', 'next react react-dom')
-  for (const file of ['next.config.mjs', 'lib/cluster.js', 'app/visits/route.js']) {
-    mkdirSync(dirname(join(dir, file)), { recursive: true })
-    writeFileSync(join(dir, file), blockOf('from-redis', `// ${file}`))
-  }
-  await run(dir, ['node_modules/.bin/next', 'build'], { XDG_CONFIG_HOME: dir })
-  t.equal(await run(dir, [process.execPath, 'next.mjs'], { XDG_CONFIG_HOME: dir }), '{"visits":1} {"visits":2}\n')
-})
-
 t.test('no TypeScript block, and no block that imports another package, is left out', async (t) => {
   const pages = documents.filter((path) => /^(README|docs\/(start|guides|concepts))/.test(path)).map(read)
   const importsPackage = (code: string) => /from '(?!node:|skein|\.)/.test(code)
   const all = pages.flatMap((text) => [...blocks(text, 'ts'), ...blocks(text, 'js').filter(importsPackage)])
   t.strictSame(
-    all.filter((code) => !used.has(code)),
+    all.filter((code) => !used.has(code) && code !== read('examples/nest-app/src/main.ts')), // nest-app.test.ts runs that one
     [],
   )
 })

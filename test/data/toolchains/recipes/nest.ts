@@ -16,7 +16,7 @@ class Gateway {}
 class AppModule {}
 
 const app = await NestFactory.create(AppModule, { logger: ['error'] })
-// recipe from-redis: class SkeinIoAdapter
+// recipe frameworks: class SkeinIoAdapter
 await app.listen(0, '127.0.0.1')
 const [peer, { log }, client] = [app.get<Peer>(PEER), app.get(Database), io(await app.getUrl())]
 const other = new Server(createServer(), { adapter: createAdapter(peer) })

@@ -11,6 +11,8 @@ export class Database implements OnModuleDestroy {
     this.log.push(`billed ${invoice}`)
   }
 
+  async remind() {}
+
   onModuleDestroy() {
     this.log.push('closed')
   }
