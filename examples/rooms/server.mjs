@@ -41,11 +41,10 @@ async function route({ url, headers }) {
   return found.address && headers['x-room-forwarded'] ? { status: 421 } : found
 }
 
-let isStopping = false
 const server = createServer(async (request, response) => {
   const send = (type, body) => response.writeHead(200, { 'content-type': `${type}; charset=utf-8` }).end(body)
   const fail = (status) => (response.headersSent ? response.destroy() : response.writeHead(status).end())
-  if (isStopping) response.setHeader('connection', 'close')
+  if (!peer.ready()) response.setHeader('connection', 'close')
   if (request.url === '/ready') return response.writeHead(peer.ready() ? 200 : 503).end()
   if (request.url === '/editor.js') return send('text/javascript', script)
   if (/^\/[\w-]{0,100}(\?|$)/.test(request.url)) return send('text/html', page)
@@ -73,7 +72,6 @@ server.listen(Number(PORT), HOST)
 
 // Meanwhile `owners` saves and closes this instance's documents.
 peer.onStop(async () => {
-  isStopping = true
   await sleep(1000) // requests are still forwarded, until the balancer has noticed
   const closed = new Promise((resolve) => server.close(resolve))
   for (const socket of upgraded) socket.destroy() // their browsers reconnect to another instance

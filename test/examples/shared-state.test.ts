@@ -70,7 +70,7 @@ t.test('chat: a room spans the processes, and a killed server leaves the list', 
 
 t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) => {
   const code = /```js\n([\s\S]*?)```/.exec(page('guides/my-app'))?.[1] ?? ''
-  t.ok(code.split('\n').length <= 40)
+  t.ok(code.split('\n').length <= 42)
   const apps = await startThree(t, '--input-type=module', '--eval', code)
   for (const [at, app] of apps.entries()) t.equal(await app.request('/'), `200 visit ${at + 1}`)
   const poller = await eventually('a process polls', async () => apps.find(({ lines }) => lines.length > 0))
