@@ -71,7 +71,7 @@ declare module '*/skein.module.js' { const PEER: symbol }
 declare module '*/database.module.js' { class Database { bill(invoice: number): Promise<void>; remind(): Promise<void> }; class DatabaseModule {} }
 declare module '*/app.module.js' { class AppModule {} }
 declare module '@nestjs/core' {
-  const NestFactory: { create(module: object): Promise<typeof app & Record<'close' | 'listen', Function>> }
+  const NestFactory: { create(module: object): Promise<typeof app & Record<'close' | 'listen' | 'use', Function>> }
 }
 declare module '@nestjs/common' {
   const Global: Function, Inject: Function, Module: Function

@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** `open(key, { signal, fence })` loads a room, and returns an object with `isBusy()` and a `close()` that may be repeated. */
-export function createOwners(cluster, { prefix, address, open, onError, idleMs = 30_000 }) {
+export function createOwners(cluster, { prefix, address, open, onError, onStop = cluster.onStop, idleMs = 30_000 }) {
   if (/\/\/(0\.0\.0\.0|\[::\]):/.test(address)) throw new Error(`other instances cannot reach the address ${address}`)
   const held = new Map()
   const draining = new AbortController()
-  cluster.onStop(drain) // the rooms are saved while their locks still hold, and the cluster still has a quorum
+  onStop(drain) // the rooms are saved while their locks still hold, and the cluster still has a quorum
 
   async function hold(key, entry, ifVersion, opened) {
     const lock = await cluster.locks.tryAcquire(prefix + key)

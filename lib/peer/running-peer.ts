@@ -149,6 +149,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     const deps: ApiDeps = {
       caller: withCopiedResults(this.#caller),
       machines: this.#state.machines,
+      peer: this,
       clock,
       random,
       logger: options.logger,

@@ -73,9 +73,17 @@ export async function testExampleApp(t: Test, { name, handlerFile, bill }: Examp
     const apps = await startAll({ FIRST_DEPLOY: '1' })
     const running = resultOf(ports[0]!, 7)
     await eventually('the job runs', async () => apps.some(({ output }) => output.includes('billing 7')))
+    // A balancer keeps its connection busy until the app closes it.
+    const ask = () => fetch(`http://127.0.0.1:${ports[1]}/none`).then((response) => response.text().then(() => true))
+    await ask()
+    const traffic = (async () => {
+      while (await ask().catch(() => false));
+    })()
     for (const { child } of apps) child.kill('SIGTERM')
+    await traffic
     t.equal(await running, 'billed 7')
     t.strictSame(await Promise.all(apps.map(async ({ exited }) => (await exited)[0])), [0, 0, 0])
+    t.notMatch(apps.map(({ output }) => output).join(), /has not ended/)
 
     const next = await startAll({})
     const client = await connect(url)

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { type Client, makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from './support.js'
+import { clock, connect, eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
 
 function recordingLogger() {
   const [warnings, ignore] = [[] as string[], () => undefined]
@@ -51,7 +51,7 @@ for (const [name, register] of Object.entries(savers))
       // The signal reaches the busy process last.
       await Promise.all([
         ...peers.filter((each) => each !== app).map((each) => each.stop()),
-        pass(name === 'onStop' ? 2_000 : 200).then(() => app.stop()),
+        pass(name === 'a singleton' ? 200 : 2_000).then(() => app.stop()),
       ])
       const [again] = await start()
       t.equal(await again!.kv.getText('saved'), 'yes')
@@ -159,4 +159,63 @@ t.test('a singleton is aborted at once despite timeoutMs, with a warning', async
   void Reflect.apply(registration.stop, registration, [{ timeoutMs: 10_000 }])
   t.ok(signals[0]?.aborted)
   t.match(warnings.join(), /only a cron job has this option/)
+})
+
+t.test('last work that hangs does not cost a lock holder its last write', async (t) => {
+  const { peers, start } = await startThree(t)
+  savers['a lock holder']!(peers[1]!)
+  peers[1]!.onStop(() => new Promise(() => undefined))
+  await pass(1_000)
+  await Promise.all(peers.map((each) => each.stop({ timeoutMs: 20_000 })))
+  t.equal(await (await start())[0]!.kv.getText('saved'), 'yes')
+})
+
+t.test("a client's last work can use a namespace for the first time", async (t) => {
+  const peer = await startPeer(t, {})
+  await peer.namespaces.create({ name: 'shop' })
+  const client = await connect(await peer.invite('manager'))
+  client.onStop(() => client.namespace('shop').locks.with('a', () => client.kv.put('saved', 'yes')))
+  await client.stop()
+  t.equal(await peer.kv.getText('saved'), 'yes')
+})
+
+t.test('a stopping process takes over no singleton', async (t) => {
+  const [{ peers }, starts] = [await startThree(t), [] as number[]]
+  const registrations = []
+  for (const [at, peer] of peers.entries()) {
+    registrations.push(peer.singleton('poller', () => starts.push(at)))
+    await pass(1_000)
+  }
+  peers[1]!.onStop(() => pass(10_000))
+  const stopped = peers[1]!.stop()
+  await pass(1_000)
+  await registrations[0]!.stop()
+  await stopped
+  t.strictSame(starts, [0, 2])
+})
+
+t.test("the time of a cron job's stop replaces the default of its peer's stop", async (t) => {
+  const [peer, steps] = [await startPeer(t, {}), [] as string[]]
+  const registration = peer.cron('report', '0 3 1 1 *', async ({ signal }) => {
+    steps.push('starts')
+    await pass(10_000)
+    steps.push(signal.aborted ? 'aborted' : 'finished')
+  })
+  peer.onStop(() => registration.stop({ timeoutMs: 20_000 }))
+  await peer.duties.run('report')
+  await eventually('it runs', async () => steps.length === 1)
+  await peer.stop()
+  t.strictSame(steps, ['starts', 'finished'])
+})
+
+t.test('a holder that vanishes during its stop holds a manager up for seconds, and not until its lease expires', async (t) => {
+  const { managers, workers } = await startCluster(t, { managers: 1, workers: 1 })
+  const [manager, holder] = [managers[0]!, workers[0]!]
+  await holder.peer.locks.acquire('ledger', { leaseMs: 60_000 })
+  void holder.peer.stop()
+  await pass(1_000)
+  holder.faults.set(manager.peer.id, 'silent')
+  const beganMs = clock.now()
+  await manager.peer.stop()
+  t.ok(clock.now() - beganMs < 15_000, `${clock.now() - beganMs} ms`)
 })

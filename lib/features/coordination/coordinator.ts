@@ -29,7 +29,7 @@ import { countdown, headOf, rejectUnknownOptions } from '../../protocol/contract
 import type { List } from '../../protocol/contract/objects.js'
 import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpectedOptionError } from './duty-options.js'
-import { type DutyOffer, DutyRunner, holdForWork, runStopMs } from './duty-runner.js'
+import { type DutyOffer, DutyRunner, holdForWork } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import { LastWork } from './last-work.js'
 import { LeasePool } from './lease-pool.js'
@@ -212,6 +212,9 @@ export class Coordinator {
   finishWork(timeoutMs = this.#stopTimeoutMs): FinishingWork {
     this.#stopTimeoutMs = timeoutMs
     if (this.#takesJobs) this.#announceHeldClaims()
+    // A process that is stopping takes over no singleton.
+    for (const runner of this.#runners)
+      if (runner.offer.wanted.kind === 'singleton' && runner.lease === undefined) void runner.stop('this process is stopping')
     this.#takesJobs = false
     return { lastWork: this.#lastWork.finish(timeoutMs), ...this.#finishJobs(timeoutMs) }
   }
@@ -220,18 +223,18 @@ export class Coordinator {
     const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
     return {
       jobs: [...this.#workers.keys()].map((finish) => finish(timeoutMs)),
-      runs: schedules.map((each) => each.finish(timeoutMs ?? runStopMs)),
+      runs: schedules.map((each) => each.finish(timeoutMs)),
     }
   }
 
   /** The holder of a lock or a singleton may also write when its signal aborts. */
   #announceHeldClaims(): void {
     const duties = [...this.#runners].flatMap(({ offer, lease }) => (offer.wanted.kind === 'schedule' ? [] : lease))
-    for (const lease of new Set([...this.#locks.leases, ...duties])) void lease?.expectLastWork('running')
+    for (const lease of new Set([...this.#locks.leases, ...duties])) void lease?.expectLastWork('releasing')
   }
 
   /**
-   * Lets the app's last work, queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
+   * Lets queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
    * released, and ends the leases. Never rejects. Idempotent.
    * @param quorumGone Aborts when too few managers remain to respond.
    * @param together The coordinators of the process's namespaces, which stop now too. Their work is awaited as well.
@@ -244,17 +247,16 @@ export class Coordinator {
   async #stop(quorumGone: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
     const { jobs, runs } = this.#finishOnce()
     if (jobs.length + runs.length > 0) {
-      // Without a quorum, no completion could commit. The app's last work goes on, because it may write elsewhere.
+      // Without a quorum, no completion could commit.
       const unlisten = whenAborted(quorumGone, () => this.#finishJobs(0))
       void Promise.all([...jobs, ...runs]).then(unlisten)
     }
-    const all = [...new Set([this, ...together])]
-    const first = [...jobs, ...all.flatMap((each) => each.#finishOnce().lastWork ?? [])]
-    if (first.length > 0) await Promise.all(first)
+    if (jobs.length > 0) await Promise.all(jobs)
     const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
     // Leader work goes on for now, because no other peer can take it over while this one leads.
     for (const runner of this.#runners) if (runner.offer.wanted.kind === 'singleton') void stop(runner)
     // A job or cron run of any namespace may need this one's locks, job results and queue events.
+    const all = [...new Set([this, ...together])]
     const work = all.flatMap((each) => [...each.#finishOnce().jobs, ...each.#finishOnce().runs])
     if (work.length > 0) await Promise.all(work)
     const runners = [...this.#runners]

@@ -41,7 +41,7 @@ type WorkOutcome = 'returned' | 'interrupted' | { readonly error: unknown }
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
 export const settleMs = 5_000
 /** How long a stop without `timeoutMs` lets a scheduled run go on. With `settleMs`, this stays below those 10 s. */
-export const runStopMs = 3_000
+const runStopMs = 3_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
@@ -102,13 +102,17 @@ export class DutyRunner {
     return this.#loop
   }
 
-  /** For a schedule: starts no further run, and stops once the current run has finished or `withinMs` has passed. Never rejects. */
-  async finish(withinMs: number, reason = 'this process is stopping'): Promise<void> {
+  /**
+   * For a schedule: starts no further run, and stops once the current run has finished or its time is over. Never rejects.
+   * @param timeoutMs Replaces the default time, also that of an earlier call.
+   */
+  async finish(timeoutMs: number | undefined, reason = 'this process is stopping'): Promise<void> {
     if (this.#turn !== undefined) {
       const { claim, over } = this.#turn
       claim.yield()
       const running = this.#signal === undefined ? [] : [{ lease: claim.lease, work: claim.ticket }]
-      await this.#gracefulStop.wait(running, Promise.race([over, this.handlers.deadlocked.promise]), withinMs)
+      const finished = Promise.race([over, this.handlers.deadlocked.promise])
+      await this.#gracefulStop.wait(running, finished, timeoutMs ?? runStopMs, { isDefault: timeoutMs === undefined })
     }
     void this.stop(reason)
   }

@@ -17,6 +17,7 @@ export class GracefulStop {
   readonly #clock: Clock
   readonly #overdue = new AbortController()
   #isAnnounced = false
+  #hasChosenTime = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -24,12 +25,20 @@ export class GracefulStop {
 
   /**
    * Resolves when the work has finished or `withinMs` has passed. If there are several calls, the earliest timeout ends them all.
-   * Never rejects.
+   * A default timeout does not count if another call has chosen one. Never rejects.
    */
-  async wait(running: readonly RunningWork[], finished: Promise<unknown>, withinMs: number): Promise<void> {
+  async wait(
+    running: readonly RunningWork[],
+    finished: Promise<unknown>,
+    withinMs: number,
+    { isDefault = false } = {},
+  ): Promise<void> {
     if (!this.#isAnnounced) for (const each of running) void announce(each)
     this.#isAnnounced = true
-    const cancel = this.#clock.after(Math.min(withinMs, timerMaxMs), () => this.#overdue.abort())
+    this.#hasChosenTime ||= !isDefault
+    const cancel = this.#clock.after(Math.min(withinMs, timerMaxMs), () => {
+      if (!isDefault || !this.#hasChosenTime) this.#overdue.abort()
+    })
     await abortable(finished, this.#overdue.signal, 'stop').catch(() => undefined) // the time is over
     cancel()
   }

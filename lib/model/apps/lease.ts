@@ -35,13 +35,14 @@ export interface LeaseRecord extends InNamespace {
   /** Set if a job handler may block the lease's renewals, and its worker follows the rules for such handlers. Needs level 8. */
   readonly mayBlock?: true
   /**
-   * `registered`: the app has work to do when its process stops. `running`: the process is stopping, and that work or the holder
-   * of a lock or duty may write until the lease ends. Needs level 10.
+   * `registered`: the app has work to do when its process stops. `releasing`: the process is stopping, and the holder of a lock or
+   * duty may still write. `running`: the app's last work runs too. Needs level 10.
    */
   readonly lastWork?: (typeof lastWorkStates)[number]
 }
 
-export const lastWorkStates = ['registered', 'running'] as const
+/** A lease passes through these in this order. */
+export const lastWorkStates = ['registered', 'releasing', 'running'] as const
 
 /** How long the queue jobs of an expired lease stay reserved for their holder, before other workers may take them. */
 export const reserveMs = {

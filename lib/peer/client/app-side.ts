@@ -115,6 +115,9 @@ export class AppSide implements LeaseHolders {
   }
 
   async stop(quorumGone?: AbortSignal): Promise<void> {
+    // The last work is not cut short without a quorum, because it may write elsewhere.
+    const lastWork = this.finishWork(undefined)
+    if (lastWork !== undefined) await lastWork
     // Each coordinator is given the others, because work in one namespace may hold a lock of another.
     const together = [this.#coordinator, ...this.#namespaces.coordinators()]
     await Promise.all([this.#coordinator.stop(quorumGone, together), this.#namespaces.stop(quorumGone, together)])

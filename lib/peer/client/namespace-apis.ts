@@ -23,6 +23,8 @@ export interface ApiDeps extends HolderDeps {
   /** The replicated state machines that the app runs on this peer. Undefined for a client. */
   readonly machines?: OwnMachines
   readonly rejectsMachines?: boolean
+  /** The public object of this peer. Undefined for a client. */
+  readonly peer?: object
 }
 
 interface NamespaceApi {
@@ -114,6 +116,8 @@ export class NamespaceApis {
     const api = { ...cluster, kv: { ...cluster.kv, onLost } }
     const made: NamespaceApi = { api, coordinator }
     names.set(api, name)
+    // For the socket.io adapter, which may come from another copy of skein.
+    Object.defineProperty(api, Symbol.for('skein.peer'), { value: this.#deps.peer })
     this.#cache.set(name, new WeakRef(made))
     this.#retainedBy.set(deps.caller, made)
     this.#collected.register(made, name)

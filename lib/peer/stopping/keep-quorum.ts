@@ -3,8 +3,9 @@
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Manager } from '../../control/manager/index.js'
+import type { LeaseRecord } from '../../model/apps/lease.js'
 import { supports } from '../../model/capabilities.js'
-import { hasHandBack, holdsLockOrDuty, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
+import { hasHandBack, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
 export interface StopQuorumView {
@@ -29,8 +30,10 @@ export interface QuorumDeps extends Pick<StopQuorumView, 'leavesForGood'> {
 }
 
 const earlyMs = 500
-/** The same for a process that has registered last work. A job would run again, but that work is lost without a quorum. */
-const earlyForLastWorkMs = 3_000
+/** The same for a process with a lock or with last work. A job would run again, but their writes are lost without a quorum. */
+const earlyForWritesMs = 3_000
+/** The time that the holder of a lock or duty has after its process's other work, and a second to end its lease. */
+const releaseMs = 6_000
 /** How long this manager waits for its own stop announcement to be applied to its tables. */
 const recordedWithinMs = 1_000
 const pollIntervalMs = 20
@@ -54,12 +57,20 @@ function isInQuorum({ self, voters }: StopQuorumView): boolean {
 
 /** Returns at once if no other process is busy. Never rejects. */
 export async function keepQuorum(deps: QuorumDeps): Promise<void> {
-  const { manager, clock, untilMs } = deps
+  const { manager, clock, beganMs } = deps
   // Processes can announce a stop only once all managers run a release that supports it.
   if (!hasHandBack(manager.store.view())) return
   const recordedByMs = clock.now() + recordedWithinMs
-  while (clock.now() < untilMs) {
-    const view = viewOf(deps)
+  let [untilMs, releasedByMs] = [deps.untilMs, beganMs + earlyForWritesMs + releaseMs]
+  for (;;) {
+    const leases = leaseUsesIn(manager.store.view())
+    // Last work may use all of the time, and the holders of its process get theirs afterwards.
+    if (leases.some(({ lastWork }) => lastWork === 'running'))
+      untilMs = deps.untilMs + Math.min(releaseMs, deps.untilMs - beganMs)
+    if (leases.some(({ isFinishing }) => isFinishing)) releasedByMs = Math.max(releasedByMs, clock.now() + releaseMs)
+    if (clock.now() >= untilMs) return
+    // A holder that was killed during its stop must not count until its lease expires.
+    const view = viewOf(deps, clock.now() < releasedByMs ? leases : leases.filter(({ lastWork }) => lastWork !== 'releasing'))
     if (!isInQuorum(view) || view.busy.every(({ node }) => node === view.self)) return
     manager.vote.announceStop()
     // Two voters that stop together must not each count on the other. The log orders their stops, so the later one sees both.
@@ -69,29 +80,37 @@ export async function keepQuorum(deps: QuorumDeps): Promise<void> {
   }
 }
 
-function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDeps): StopQuorumView {
+function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDeps, leases: readonly LeaseUse[]): StopQuorumView {
   const view = manager.store.view()
-  const isExpected = [...view.leases.all()].some(({ node, lastWork }) => lastWork === 'registered' && node !== manager.node)
+  const mayLoseWrites = leases.some(({ node, hasWrites }) => hasWrites && node !== manager.node)
   return {
     self: manager.node,
     leavesForGood,
     voters: manager
       .voters()
       .map((node) => ({ node, isPresent: isPresent(node), isStopping: view.node(node)?.isStopping === true })),
-    busy: busyIn(view),
-    isEarly: clock.now() < beganMs + (isExpected ? earlyForLastWorkMs : earlyMs),
+    busy: leases.map(({ node, isFinishing, lastWork }) => ({ node, hasAnnounced: isFinishing || lastWork === 'releasing' })),
+    isEarly: clock.now() < beganMs + (mayLoseWrites ? earlyForWritesMs : earlyMs),
   }
 }
 
-/**
- * A process is busy while one of its leases has a running job or cron run, a lock or a singleton, or work from `onStop`. The lease
- * also records the announcement.
- */
-function busyIn(view: StoreView): StopQuorumView['busy'] {
-  const hasLastWork = supports(view.cluster, 'lastWork')
+interface LeaseUse {
+  readonly node: string
+  readonly lastWork: LeaseRecord['lastWork']
+  /** It holds a lock, or its process has last work. */
+  readonly hasWrites: boolean
+  /** Its process is stopping, and still runs a job, a cron run or last work. */
+  readonly isFinishing: boolean
+}
+
+/** The leases that make a process busy: those with a running job or cron run, a lock, a singleton, or work from `onStop`. */
+function leaseUsesIn(view: StoreView): readonly LeaseUse[] {
   return [...view.leases.all()].flatMap(({ id, node, stopping = [], lastWork }) => {
     const work = unfinishedWork(view, id)
-    const isBusy = work.size > 0 || lastWork !== undefined || (hasLastWork && holdsLockOrDuty(view, id))
-    return isBusy ? { node, hasAnnounced: lastWork === 'running' || stopping.some((each) => work.has(each)) } : []
+    const claims = supports(view.cluster, 'lastWork') ? [...view.leases.claimsOfLease(id)] : []
+    const held = claims.filter(({ kind, fence }) => kind !== 'schedule' && fence !== undefined)
+    if (work.size + held.length === 0 && lastWork === undefined) return []
+    const hasWrites = lastWork === 'registered' || held.some(({ kind }) => kind === 'lock')
+    return { node, lastWork, hasWrites, isFinishing: lastWork === 'running' || stopping.some((each) => work.has(each)) }
   })
 }

@@ -86,7 +86,7 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
     this.#last = readings
     this.#endpoints = publicEndpoints(remoteEndpoints(thread, caller, clients))
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#properties.mayLead]
-    this.#app = new AppSide({ ...caller.makeDeps(), self, mayLead, rejectsMachines: true })
+    this.#app = new AppSide({ ...caller.makeDeps(), self, mayLead, rejectsMachines: true, peer: this })
     ClusterAccessors.forward(this.#app)
     thread.onLeads = (term) => {
       this.#remember({ leading: term !== undefined })

@@ -30,12 +30,15 @@ t.test('servers of different packages warn if both use the default prefix', asyn
   }
 })
 
-t.test('fetchSockets does not wait for the heartbeats of a killed peer, also on a client', async (t) => {
+t.test('fetchSockets does not wait for the heartbeats of a killed peer, in a namespace or on a client', async (t) => {
   const peer = await startPeer(t, {})
   const url = await peer.invite('worker')
   const client = await connect(url)
   const options = { silenceMs: 3_600_000 }
-  const servers = [await socketServer(t, peer, 'peer', options), await socketServer(t, client, 'client', options)]
+  const servers = [
+    await socketServer(t, peer.namespace('default'), 'peer', options),
+    await socketServer(t, client, 'client', options),
+  ]
   t.teardown(() => client.stop())
   const doomed = fork(new URL('adapters/peer-process.js', import.meta.url), [url])
   t.teardown(() => doomed.kill('SIGKILL'))

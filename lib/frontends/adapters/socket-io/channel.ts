@@ -52,7 +52,8 @@ export class TopicChannel {
   #listening: AbortController | undefined
 
   constructor(topics: Topics, settings: ChannelSettings) {
-    this.member = 'leading' in topics ? (topics as unknown as Member) : undefined
+    // The object of a namespace names its peer.
+    this.member = ('leading' in topics ? topics : Reflect.get(topics, Symbol.for('skein.peer'))) as Member | undefined
     this.#topics = topics
     this.#settings = settings
     const { app, deadlineMs } = settings

@@ -80,12 +80,13 @@ export const leaseOps = {
       draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
     },
   ),
-  /** A delayed request never undoes `running`. */
+  /** A delayed request never undoes a later state. */
   'lease.lastWork': operationInNamespace(
     { level: levelFor('lastWork'), fields: { lease: string, state: oneOf(...lastWorkStates) } },
     (draft, op) => {
       const lease = leaseOf(draft, op.lease, op.namespace)
-      if (lease.lastWork !== 'running') draft.write({ kind: 'lease', key: lease.id, record: { ...lease, lastWork: op.state } })
+      const isLater = lastWorkStates.indexOf(op.state) >= lastWorkStates.indexOf(lease.lastWork ?? op.state)
+      if (isLater) draft.write({ kind: 'lease', key: lease.id, record: { ...lease, lastWork: op.state } })
     },
   ),
   /** Records the task in which the holder runs. Ignores a task of another cluster or namespace. */

@@ -24,9 +24,3 @@ export function unfinishedWork({ leases, queues }: Pick<StoreView, 'leases' | 'q
   })
   return new Set([...queues.turnsOf(lease).map(workerOf), ...schedules.map(({ ticket }) => ticket)])
 }
-
-/** True if the lease holds a lock, a singleton or the leader's work. */
-export function holdsLockOrDuty({ leases }: Pick<StoreView, 'leases'>, lease: string): boolean {
-  for (const { kind, fence } of leases.claimsOfLease(lease)) if (kind !== 'schedule' && fence !== undefined) return true
-  return false
-}
