@@ -25,9 +25,13 @@ t.test('managers, workers and clients share a cache that never enters the log', 
   const leader = (await leaderOf(testCluster)).peer
   const caches = [testCluster.client, ...testCluster.nodes.map(({ peer }) => peer)].map((each) => createCache(each, 'users'))
   const [cache, other] = [caches[0]!, createCache(leader, 'users2', { ttlMs: 1_000 })]
-  const value = { at: new Date(5), bytes: Uint8Array.of(0, 255), text: 'é', none: null }
+  const value = { at: new Date(5), bytes: Buffer.of(0, 255), text: 'é', none: null }
   for (const [at, each] of caches.entries()) t.equal(await each.set(`k${at}`, value), true)
   for (const each of caches) t.strictSame(await each.getMany(['k0', 'x', 'k4']), [value, undefined, value])
+
+  const images = createCache<Buffer>(leader, 'images')
+  for (const when of ['loaded', 'cached'])
+    t.equal((await images.getOrSet('logo', () => Buffer.from('png'))).toString('base64'), 'cG5n', `a ${when} Buffer`)
 
   const { commitIndex } = leader.status()
   const keys = Array.from({ length: 2_500 }, (_, at) => `many/${at}`)

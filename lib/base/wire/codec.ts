@@ -64,11 +64,20 @@ export function encodeBorrowed(value: unknown): Uint8Array {
  */
 export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number, counter?: ValueCounter): unknown {
   if (bytes.length > limitBytes) throw rejection(`${bytes.length} bytes, at most ${limitBytes} are accepted`)
+  return unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), valuesMax, counter)
+}
+
+/** Like `decode`, but byte arrays in the result are Buffers. */
+export function decodeWithBuffers(bytes: Uint8Array): unknown {
+  return unpack(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length))
+}
+
+/** msgpackr copies byte strings with the input's class, so a Buffer yields Buffers. */
+function unpack(bytes: Uint8Array, valuesMax?: number, counter?: ValueCounter): unknown {
   const fault = scanMessagePack(bytes, valuesMax, counter)
   if (fault !== undefined) throw rejection(fault)
   try {
-    // Pass a plain view. msgpackr slices byte strings with the input's class, so a Buffer would yield Buffers.
-    return packr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) as Buffer)
+    return packr.unpack(bytes as Buffer)
   } catch (error) {
     throw rejection(messageOf(error), error)
   }

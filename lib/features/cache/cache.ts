@@ -10,13 +10,12 @@ import { awaitingGroup, HandlerGroup } from '../../base/async/handler-group.js'
 import { copyInput } from '../../base/copy.js'
 import { settlesWithin } from '../../base/pause.js'
 import { rejectGenerator, warnAbout, warnIfSlow } from '../../base/user-code.js'
-import { unpackData } from '../../base/wire/app-data.js'
 import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
 import { headOf, invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { holderOf } from '../coordination/lease-provider.js'
 import { type BatcherDeps, CacheBatcher, type CallLimits } from './batcher.js'
-import { checkedKey, checkedKeys, checkedName, encodeCacheValue, lifetimeOf } from './input.js'
+import { checkedKey, checkedKeys, checkedName, decodeCacheValue, encodeCacheValue, lifetimeOf } from './input.js'
 import type { Cache, CacheCall, CacheDefaults } from './types.js'
 
 /** What all caches of one peer or client share within a namespace. */
@@ -95,7 +94,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
     const results = checkedKeys(call, keys).map((key) => batcher.send({ op, key: scope + key }, limits))
     return unlessAborted(Promise.all(results), limits)
   }
-  const read = (bytes: Uint8Array | null) => unpackData(bytes ?? undefined) as Value | undefined
+  const read = (bytes: Uint8Array | null) => decodeCacheValue(bytes) as Value | undefined
   async function* keys(input: string, o: CacheCall | undefined): AsyncGenerator<string> {
     const prefix = scope + checkedKey('cache.keys', input)
     let cursor: KeyCursor | undefined

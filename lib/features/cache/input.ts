@@ -5,6 +5,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { packData } from '../../base/wire/app-data.js'
+import { decodeWithBuffers } from '../../base/wire/codec.js'
 import { keyBytesMax, nameCharsMax, valueBytesMax } from '../../model/apps/cache.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
@@ -48,4 +49,9 @@ export function encodeCacheValue(call: string, value: unknown): Uint8Array | und
   if (!('message' in bytes)) return bytes
   if (bytes.sizeBytes !== undefined) return undefined
   throw invalidOption('value', `${call}: ${bytes.message}`, undefined)
+}
+
+/** Bytes come back as Buffers, which satisfy the declared type of both a `Buffer` and a `Uint8Array`. */
+export function decodeCacheValue(bytes: Uint8Array | null | undefined): unknown {
+  return bytes?.length ? decodeWithBuffers(bytes) : undefined
 }

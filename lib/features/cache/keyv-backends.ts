@@ -3,12 +3,12 @@
  */
 
 import { batchError, isSkeinError, SkeinError } from '../../base/errors.js'
-import { packData, unpackData } from '../../base/wire/app-data.js'
+import { packData } from '../../base/wire/app-data.js'
 import { valueBytesMax } from '../../model/apps/cache.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
 import type { KV } from '../../protocol/contract/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import { encodeCacheValue } from './input.js'
+import { decodeCacheValue, encodeCacheValue } from './input.js'
 import type { Cache, CacheCall } from './types.js'
 
 /** A `value` of undefined deletes the key. */
@@ -108,7 +108,7 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): KeyvBack
   }
   const bytesOf = ({ key, value }: KeyvEntry<Uint8Array>) =>
     Buffer.byteLength(scope + key) + (value?.length ?? 0) + writeOverheadBytes
-  const get = async (key: string) => unpackData((await kv.get(scope + key, call))?.value)
+  const get = async (key: string) => decodeCacheValue((await kv.get(scope + key, call))?.value)
   return {
     get,
     getMany: (keys) => readMany(keys, get),
@@ -133,7 +133,7 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): KeyvBack
       if (writes.length > 0) await flush()
     },
     async *entries(prefix) {
-      for await (const { key, value } of kv.list(scope + prefix, call)) yield [key.slice(scope.length), unpackData(value)]
+      for await (const { key, value } of kv.list(scope + prefix, call)) yield [key.slice(scope.length), decodeCacheValue(value)]
     },
   }
 }

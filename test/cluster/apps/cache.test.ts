@@ -32,7 +32,7 @@ t.test('a peer and a client with threads share a cache, which an operator sees a
     (await promisify(execFile)(process.execPath, [main, ...line.split(' '), '--connect', url])).stdout
   await peer.namespaces.create({ name: 'shop' })
   const [here, there] = [createCache(peer.namespace('shop'), 'c'), createCache(client.namespace('shop'), 'c')]
-  const value = { at: new Date(5), bytes: Uint8Array.of(1) }
+  const value = { at: new Date(5), bytes: Buffer.of(1) }
   t.strictSame([await here.getOrSet('k', () => value, longTimeout), await there.get('k', longTimeout)], [value, value])
 
   t.match(await skein('cache resize 2M'), /may use 2/)
