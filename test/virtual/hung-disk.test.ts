@@ -26,6 +26,12 @@ function gateWrites(target: object, method: string, pathOf: (self: { location: s
 
 gateWrites(ClassicLevel.prototype, 'batch', ({ location }) => location)
 for (const method of ['open', 'rm']) gateWrites(fs, method, (_, [path]) => path)
+const { open } = fs
+fs.open = async (path, ...rest) => {
+  const handle = await open(path, ...rest)
+  gateWrites(handle, 'sync', () => path)
+  return handle
+}
 syncBuiltinESMExports()
 for (const method of ['create', 'open'] as const) {
   const real = nodeFiles[method]
@@ -188,6 +194,23 @@ await t.test('a disk that takes a second for each write moves no task', async (t
   await client.services.create({ name: 'web', task, mode: { replicas: 30 } })
   await pass(90_000)
   t.same([w1.begun.length, w1.executing.size, (await client.tasks.list()).items.length], [15, 15, 30])
+})
+
+await t.test('doctor notices that the disk of an idle manager has become slow, and that it has recovered', async (t) => {
+  const { client, managers } = await startCluster(t)
+  const [node, other] = managers.filter(({ peer }) => !peer.leading) as [TestNode, TestNode]
+  const slowDown = () => gates.set(node.dir, () => pass(1_500))
+  const verdict = async () => (await client.doctor({ node: other.name })).safe
+  t.teardown(() => gates.clear())
+  await pass(30_000)
+  slowDown()
+  await pass(90_000)
+  t.equal(await verdict(), false, 'it has become slow')
+  for (let count = 0; count < 5; count++) await client.kv.put('key', '1').then(() => pass(3_000))
+  t.equal(await verdict(), false)
+  gates.clear()
+  await pass(90_000)
+  t.equal(await verdict(), true, 'it has recovered')
 })
 
 await t.test('a peer that exits on a full disk is listed with that cause, and the outage fails the health check', async (t) => {

@@ -1,7 +1,8 @@
-import { open } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
 import { DiskWatch } from '../../runtime/agent/stored/disk-watch.js'
+import type { SyncTimes } from '../host/health-meter.js'
 import { DirGuard } from './dir-guard.js'
 import { ignoreInGit } from './git-ignore.js'
 import { openStateDir, type StateDir } from './state-dir.js'
@@ -13,6 +14,7 @@ export class OwnDirectory {
   readonly storage: Storage
   readonly disk = new DiskWatch()
   readonly #guard: DirGuard | undefined
+  readonly #testSyncSeconds = { count: 0, sum: 0 }
   #stopDiskWatch: (() => void) | undefined
 
   private constructor(dir: StateDir | undefined, storage: Storage, guard: DirGuard | undefined) {
@@ -47,8 +49,21 @@ export class OwnDirectory {
     const { dir } = this
     if (dir === undefined) return
     this.disk.follow(() => log()?.writingSinceMs)
+    const sync = async (handle: FileHandle): Promise<void> => {
+      if (log() === undefined) return
+      const startedMs = clock.now()
+      await handle.sync()
+      this.#testSyncSeconds.count++
+      this.#testSyncSeconds.sum += (clock.now() - startedMs) / 1_000
+    }
     // Errors are ignored: a write that fails has not stalled.
-    this.#stopDiskWatch = this.disk.start(clock, () => touch(dir.db, { sync: log() !== undefined }).catch(() => {}))
+    this.#stopDiskWatch = this.disk.start(clock, () => touch(dir.db, sync).catch(() => {}))
+  }
+
+  /** Adds the syncs of the test writes to those of the log. They are the only measure of an idle manager's disk. */
+  withTestSyncs(ofLog: SyncTimes | undefined): SyncTimes | undefined {
+    const { count, sum } = this.#testSyncSeconds
+    return ofLog && { count: ofLog.count + count, sum: ofLog.sum + sum }
   }
 
   /**
@@ -67,12 +82,12 @@ export class OwnDirectory {
 }
 
 /** A write that needs no free space and leaves no file. */
-async function touch(path: string, { sync }: { readonly sync: boolean }): Promise<void> {
+async function touch(path: string, sync: (handle: FileHandle) => Promise<void>): Promise<void> {
   const handle = await open(path, 'r')
   try {
     const { atime, mtime } = await handle.stat()
     await handle.utimes(atime, mtime)
-    if (sync) await handle.sync()
+    await sync(handle)
   } finally {
     await handle.close()
   }

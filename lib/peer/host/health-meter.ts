@@ -6,11 +6,14 @@ import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
 import type { EventLoopLag } from './lag-meter.js'
 
+/** A running total of syncs, and of their seconds. */
+export type SyncTimes = Pick<Summary, 'count' | 'sum'>
+
 export interface HealthMeterDeps {
   /** Free space for the peer's directory; undefined without a directory or if unknown. Never rejects. */
   diskFreeBytes(): Promise<number | undefined>
-  /** Sync durations of the Raft log since it was opened; undefined on a worker. */
-  syncSeconds(): Summary | undefined
+  /** The syncs of the Raft log since it was opened, and those of the test writes; undefined on a worker. */
+  syncSeconds(): SyncTimes | undefined
   /** How long the oldest unfinished write to the data directory has waited. A long wait counts as a stalled disk. */
   writeAgeMs(): number
   /** Whether datagrams get through; undefined if they are disabled. */
@@ -29,10 +32,10 @@ export class HealthMeter {
   #isChecking = false
   #samples = 0
   #wasStalled = false
-  #syncs: Summary | undefined
+  #syncs: SyncTimes | undefined
   /**
-   * Moving averages of the log's sync time, which only writes change. `diskMs` excludes event loop lag, so that the disk does not
-   * look slow after an overload.
+   * Moving averages of the sync time, which test writes keep current while the log is idle. `diskMs` excludes event loop lag, so
+   * that the disk does not look slow after an overload.
    */
   #sync: { readonly totalMs: number; readonly diskMs: number } | undefined
 

@@ -191,7 +191,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const health = new HealthMeter({
     writeAgeMs: () => disk.writeAgeMs,
     diskFreeBytes: async () => (peer.dir === undefined ? undefined : await freeDiskBytes(peer.dir.path)),
-    syncSeconds: () => peer.manager?.raft.metrics().fsyncSeconds,
+    syncSeconds: () => peer.theDirectory().withTestSyncs(peer.manager?.raft.metrics().fsyncSeconds),
     datagrams: () => (peer.options.datagrams ? peer.membership?.hasDatagrams : undefined),
     certificate: () => peer.ownKeys().credentials.certificate,
   })
