@@ -268,6 +268,23 @@ t.test('the code that loads a stack from text has no way to the disk or the envi
   )
 })
 
+t.test("a running peer writes files only through their disk's queue", async (t) => {
+  // Raft must not wait for other writes. The rest runs outside a peer, writes to /proc, or writes one file that a caller names.
+  const exempt = [
+    ...['base/storage/', 'raft/wal/', 'frontends/', 'lab/', 'peer/offline/', 'runtime/ingress/proxy/', 'runtime/routed/device'],
+    ...['runtime/files/copy/', 'features/backup/backup-file', 'features/blobs/upload', 'features/volumes/volume-archives'],
+  ]
+  const writes = 'appendFile|chmod|chown|copyFile|cp|createWriteStream|mkdir|mkdtemp|rename|rm|rmdir|symlink|unlink|writeFile'
+  const direct = new RegExp(`\\b(${writes})\\b[^}]*} from '(node:fs(/promises)?|.*/busy-files.js)'`)
+  const importsOfFile = (file: string) => read(file).match(/^import {[^}]*} from .*/gm) ?? []
+  t.strictSame(
+    files.filter(
+      (file) => !exempt.some((start) => file.startsWith(start)) && importsOfFile(file).some((each) => direct.test(each)),
+    ),
+    [],
+  )
+})
+
 t.test("in ingress, the proxy's process shares no code with the peer and the app, except the files between them", async (t) => {
   const sideOf = (file: string): string | undefined => /^runtime\/ingress\/(peer|proxy|app)\//.exec(file)?.[1]
   const crossing = imports.filter(({ typeOnly, from, to }) => {

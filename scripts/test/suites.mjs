@@ -99,6 +99,7 @@ const named = {
     'system/dashboard-many-logs',
     'system/dashboard-queues',
     'system/docs-site',
+    'system/frozen-disk',
     'system/reports-example',
     'system/rooms-example',
     'system/bullmq/',

@@ -1,13 +1,16 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { rename } from './busy-files.js'
+import { writeQueueOf } from './write-queue.js'
 
 /** Writes a small file whole or not at all, also across a power cut: temporary file (0600), fsync, rename, fsync of the directory. */
-export async function writeFileAtomic(file: string, content: string): Promise<void> {
+export function writeFileAtomic(file: string, content: string): Promise<void> {
   const temporary = `${file}.tmp`
-  await syncedAfter(temporary, 'w', (handle) => handle.writeFile(content))
-  await rename(temporary, file)
-  await syncDirectory(dirname(file))
+  return writeQueueOf(file).run(async () => {
+    await syncedAfter(temporary, 'w', (handle) => handle.writeFile(content))
+    await rename(temporary, file)
+    await syncDirectory(dirname(file))
+  })
 }
 
 /** Makes the names that were created or changed in the directory outlast a power cut. */

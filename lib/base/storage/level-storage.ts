@@ -6,6 +6,7 @@ import { codeOf, isError, isSkeinError, messageOf, SkeinError } from '../errors.
 import { diskFull } from './disk-full.js'
 import { createdKey, emptiedKey } from './emptied.js'
 import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
+import { writeQueueOf } from './write-queue.js'
 
 type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
 
@@ -25,7 +26,6 @@ export class LevelStorage implements Storage {
   /** Settles when every batch called so far has taken effect. */
   #written: Promise<void> = Promise.resolve()
   #closing = false
-  #currentWrite: readonly Write[] | undefined
 
   private constructor(dir: string, level: LevelDatabase) {
     this.#dir = dir
@@ -124,18 +124,12 @@ export class LevelStorage implements Storage {
     this.#checkOpen()
     // Level runs batches on a thread pool, which can reorder them. Writing one at a time preserves call order.
     const before = this.#written
-    const mine = before.then(() => this.#write(writes, sync))
+    const mine = before.then(() => writeQueueOf(this.#dir).run(() => this.#write(writes, sync)))
     this.#written = mine.catch(() => undefined) // the caller gets the error, and later batches continue
     await mine
   }
 
-  /** The batch that is being written, for `DiskWatch`. @internal */
-  get currentWrite(): readonly Write[] | undefined {
-    return this.#currentWrite
-  }
-
   async #write(writes: readonly Write[], sync: boolean): Promise<void> {
-    this.#currentWrite = writes
     try {
       await this.#level.batch(
         writes.map((write) =>
@@ -145,8 +139,6 @@ export class LevelStorage implements Storage {
       )
     } catch (error) {
       throw this.#failure('write', error)
-    } finally {
-      this.#currentWrite = undefined
     }
   }
 

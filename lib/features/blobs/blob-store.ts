@@ -4,14 +4,13 @@
  */
 import { createHash, type Hash, randomBytes } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
-import { type FileHandle, mkdir, mkdtemp, open, readdir, rm, stat, statfs } from 'node:fs/promises'
+import { type FileHandle, readdir, stat, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { unreachable } from '../../base/assert.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { syncDirectory } from '../../base/storage/atomic-file.js'
-import { rename } from '../../base/storage/busy-files.js'
+import { mkdir, mkdtemp, openForWriting, rename, rm, syncDirectory } from '../../base/storage/queued-files.js'
 import { formatMemory } from '../../base/text/size-text.js'
 import { type BlobStoreRequest, blobResponseSchema } from '../../protocol/contract/peers/blob-store.js'
 import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
@@ -208,7 +207,7 @@ async function withFile(
   use: (handle: FileHandle) => Promise<void>,
   flags = constants.O_WRONLY | constants.O_CREAT,
 ): Promise<void> {
-  const handle = await open(path, flags, 0o600)
+  const handle = await openForWriting(path, flags, 0o600)
   await use(handle).finally(() => handle.close())
 }
 

@@ -5,9 +5,9 @@
  */
 
 import { existsSync } from 'node:fs'
-import { lstat, mkdtemp, readdir, readFile, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { rename } from '../../base/storage/busy-files.js'
+import { mkdtemp, rename, rm, symlink, writeFile } from '../../base/storage/queued-files.js'
 import { certificateLifetimes } from '../../protocol/security/index.js'
 import { isTmpfs, sharedMemory } from '../../runtime/drivers/process/task-files.js'
 import { type StateDir, unusableDirError } from './state-dir.js'

@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
+import { openWriteQueue, writeQueueOf } from '../../base/storage/write-queue.js'
 import { DiskWatch } from '../../runtime/agent/stored/disk-watch.js'
 import type { SyncTimes } from '../host/health-meter.js'
 import { DirGuard } from './dir-guard.js'
@@ -15,6 +16,7 @@ export class OwnDirectory {
   readonly disk = new DiskWatch()
   readonly #guard: DirGuard | undefined
   readonly #testSyncSeconds = { count: 0, sum: 0 }
+  #closeWriteQueue: (() => void) | undefined
   #stopDiskWatch: (() => void) | undefined
 
   private constructor(dir: StateDir | undefined, storage: Storage, guard: DirGuard | undefined) {
@@ -37,7 +39,9 @@ export class OwnDirectory {
     const guard = await DirGuard.open(path)
     guard?.watch(clock, lost)
     const directory = new OwnDirectory(dir, storage, guard)
-    directory.disk.follow(() => storage.currentWrite)
+    const writes = await openWriteQueue(path)
+    directory.#closeWriteQueue = writes.close
+    directory.disk.follow(() => writes.queue.currentWrite)
     return directory
   }
 
@@ -56,8 +60,9 @@ export class OwnDirectory {
       this.#testSyncSeconds.count++
       this.#testSyncSeconds.sum += (clock.now() - startedMs) / 1_000
     }
+    const testWrite = () => writeQueueOf(dir.db).run(() => touch(dir.db, sync))
     // Errors are ignored: a write that fails has not stalled.
-    this.#stopDiskWatch = this.disk.start(clock, () => touch(dir.db, sync).catch(() => {}))
+    this.#stopDiskWatch = this.disk.start(clock, () => testWrite().catch(() => {}))
   }
 
   /** Adds the syncs of the test writes to those of the log. They are the only measure of an idle manager's disk. */
@@ -77,7 +82,7 @@ export class OwnDirectory {
   async close(): Promise<void> {
     this.#stopDiskWatch?.()
     await this.#guard?.close()
-    await this.storage.close()
+    await this.storage.close().finally(this.#closeWriteQueue)
   }
 }
 

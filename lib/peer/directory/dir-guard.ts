@@ -2,6 +2,7 @@ import type { Stats } from 'node:fs'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { codeOf, SkeinError } from '../../base/errors.js'
+import { writeQueueOf } from '../../base/storage/write-queue.js'
 
 const checkIntervalMs = 2_000
 
@@ -49,10 +50,11 @@ export class DirGuard {
   watch(clock: Clock, lost: (error: unknown) => void): void {
     let missed = 0
     const cancel = clock.every(checkIntervalMs, () => {
-      // One check at a time: on a hung file system each call would block another thread of libuv's small pool.
+      // On a hung network mount even a `stat` blocks a thread, so the checks are queued like writes, one at a time.
       if (this.#isChecking) return
       this.#isChecking = true
-      this.check()
+      writeQueueOf(this.#path)
+        .run(() => this.check())
         .then(
           () => {
             missed = 0

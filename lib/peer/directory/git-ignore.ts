@@ -1,5 +1,6 @@
-import { readdir, writeFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { writeFile } from '../../base/storage/queued-files.js'
 
 const file = '.gitignore'
 /** What a peer writes, with its temporary files. */

@@ -1,10 +1,11 @@
 import { constants } from 'node:fs'
-import { access, mkdir, readFile, rm, stat } from 'node:fs/promises'
+import { access, readFile, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
 import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
+import { mkdir, rm } from '../../base/storage/queued-files.js'
 import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
 import { isFirstLevel } from '../../model/capabilities.js'
 

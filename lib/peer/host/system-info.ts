@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram'
 import { statfs } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { cpus, hostname, networkInterfaces } from 'node:os'
+import { writeQueueOf } from '../../base/storage/write-queue.js'
 import type { InterfaceAddress } from '../../overlay/transport/index.js'
 import { freeMemoryGauge, hostShare } from '../../runtime/drivers/host-share.js'
 
@@ -72,7 +73,8 @@ export const hostFreeMemory = freeMemoryGauge()
 /** The space available to this user on the disk that holds `path`; undefined if unknown. */
 export async function freeDiskBytes(path: string): Promise<number | undefined> {
   try {
-    const { bavail, bsize } = await statfs(path)
+    // On a hung network mount this blocks a thread, as a write does.
+    const { bavail, bsize } = await writeQueueOf(path).run(() => statfs(path))
     return bavail * bsize
   } catch {
     return undefined // the path is gone (`DirGuard` reports that), or the file system reports no size

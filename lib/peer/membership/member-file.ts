@@ -2,11 +2,11 @@
  * Saves the list of peers that the SWIM failure detector knows (its members) to a file, so that the peer knows them again after a
  * restart.
  */
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { codeOf, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { rename } from '../../base/storage/busy-files.js'
+import { rename, writeFile } from '../../base/storage/queued-files.js'
 import { decode, encode } from '../../base/wire/index.js'
 import { type MemberSnapshot, readSnapshot, type SwimEvent } from '../../overlay/swim/index.js'
 

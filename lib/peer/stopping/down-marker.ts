@@ -3,8 +3,8 @@
  * stop its containers too, even if it would normally leave them running.
  */
 import { existsSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { rm, writeFile } from '../../base/storage/queued-files.js'
 import type { StateDir } from '../directory/state-dir.js'
 
 /** The name contains the peer's pid, so that the next peer ignores a file left behind by a killed `skein down`. */

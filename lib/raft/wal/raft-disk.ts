@@ -121,7 +121,9 @@ export class RaftDisk {
    * Starts or resumes receiving a snapshot. Drops any other partial snapshot.
    * @throws {SkeinError} ERR_SKEIN_STORAGE
    */
-  receiveSnapshot(digest: SnapshotDigest): Promise<PartialSnapshot> {
+  async receiveSnapshot(digest: SnapshotDigest): Promise<PartialSnapshot> {
+    // A follower whose disk hangs falls behind, and is sent a snapshot. Writing that would block a second thread of the pool.
+    await this.#wal.written()
     return this.#snapshots.receive(digest)
   }
 

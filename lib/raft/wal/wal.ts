@@ -172,6 +172,11 @@ export class Wal {
     })
   }
 
+  /** Resolves when the writes that have been started so far have ended. Never rejects. */
+  async written(): Promise<void> {
+    await this.#queueTail
+  }
+
   /**
    * Removes the segments that the durable snapshot mark covers, oldest first, never the newest. The newest one
    * opens with term, vote and snapshot mark, so nothing but covered entries is lost.

@@ -4,11 +4,12 @@
  */
 import { execFile } from 'node:child_process'
 import { createReadStream } from 'node:fs'
-import { mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import { mkdir, mkdtemp, rename, rm, writeFile } from '../../base/storage/queued-files.js'
 import { reportedPathsMax } from '../../model/data/files.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import type { DriverHost } from '../drivers/driver.js'

@@ -3,7 +3,7 @@ import { raceLasting } from '../../base/async/race-lasting.js'
 
 /**
  * Lets a driver stop waiting for file I/O while the node's disk hangs, so that it can report a task's exit and the replacement
- * can start elsewhere. Hung writes can occupy all of libuv's threads, so even a read of /proc may wait for that disk.
+ * can start elsewhere. Hung I/O, such as the app's own, can occupy all of libuv's threads, so even a read of /proc may wait.
  */
 export class DiskWaits {
   #stall: Deferred<undefined> = deferred()

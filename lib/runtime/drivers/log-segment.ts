@@ -1,7 +1,8 @@
 /**
  * Storage for one segment of a task's rotated log, in memory or in a file. A segment holds records that each end with a newline.
  */
-import { type FileHandle, open, rm } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
+import { openForWriting, rm } from '../../base/storage/queued-files.js'
 
 /** One piece of a log: bytes are appended at its end and read from any offset; whole records only. */
 export interface LogSegment {
@@ -134,7 +135,7 @@ export class FileSegment implements LogSegment {
 
   /** Opens the file once. A failed open is retried with the next record. */
   #open(): Promise<FileHandle> {
-    this.#handle ??= open(this.#file, 'w', privateMode).catch((error: unknown) => {
+    this.#handle ??= openForWriting(this.#file, 'w', privateMode).catch((error: unknown) => {
       this.#handle = undefined
       throw error
     })

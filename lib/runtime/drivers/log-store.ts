@@ -1,5 +1,6 @@
-import { mkdir, readdir, rm, stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { mkdir, rm } from '../../base/storage/queued-files.js'
 import type { KeptLog } from './driver.js'
 import { TaskLog, type TaskLogOptions } from './task-log.js'
 

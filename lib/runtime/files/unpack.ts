@@ -2,8 +2,9 @@
  * Unpacks the uploaded code of a process task (`task.files`) on its node, and finds the files that the process has written there
  * since.
  */
-import { chmod, lstat, mkdir, open, readdir, rm, rmdir, symlink } from 'node:fs/promises'
+import { lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { chmod, mkdir, openForWriting, rm, rmdir, symlink } from '../../base/storage/queued-files.js'
 import { filesLimits } from '../../model/data/files.js'
 import { fileReadConcurrency } from './folder.js'
 import { readSent, rootName } from './sent-archive.js'
@@ -41,7 +42,7 @@ export async function unpackFolder(chunks: AsyncIterable<Uint8Array>, dir: strin
 }
 
 async function write(file: Buffer, mode: number, parts: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<void> {
-  const handle = await open(file, 'wx', 0o600)
+  const handle = await openForWriting(file, 'wx', 0o600)
   try {
     for await (const part of parts) await handle.writeFile(part)
     await handle.chmod(mode | 0o400)

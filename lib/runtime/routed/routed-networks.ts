@@ -5,12 +5,13 @@
  */
 
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { abortable } from '../../base/async/abort.js'
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { messageOf } from '../../base/errors.js'
 import { writeFileAtomic } from '../../base/storage/atomic-file.js'
+import { mkdir, rm } from '../../base/storage/queued-files.js'
 import type { RoutedPlan } from '../../model/routed/plan.js'
 import type { NetworkRef } from '../../model/traffic/network.js'
 import { type Subnet, subnetOf } from '../../model/traffic/subnet.js'

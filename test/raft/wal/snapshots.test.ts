@@ -3,11 +3,14 @@
  * marked, which means recorded in the log. `FaultyDisk` is an in-memory file system whose `afterPowerCut()` loses a random part
  * of the unsynced data, and `cutPowerAfter(files, n)` fails all operations after n more changes.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { ConfState, Entry } from '../../../lib/raft/core/state.js'
 import type { SnapshotMeta } from '../../../lib/raft/wal/batch.js'
+import { MemoryFiles } from '../../../lib/raft/wal/memory-files.js'
 import { RaftDisk } from '../../../lib/raft/wal/raft-disk.js'
 import { SnapshotStore } from '../../../lib/raft/wal/snapshots.js'
 import { cutPowerAfter, FaultyDisk, systemError } from './faulty-disk.js'
@@ -35,6 +38,30 @@ t.test('a snapshot is read back as it was saved, with its configuration', async 
   t.strictSame(again.list(), [{ index: 7, term: 2 }])
   t.strictSame(await again.meta({ index: 7, term: 2 }), meta(7))
   t.ok((await gather(again.read({ index: 7, term: 2 }))).equals(Buffer.concat(chunks)))
+})
+
+t.test('a snapshot is not received while a write to the log hangs, because that would block another thread', async (t) => {
+  const [files, repaired, calls] = [new MemoryFiles(), deferred(), [] as string[]]
+  const create = files.create.bind(files)
+  let isHung = false
+  files.create = async (path) => {
+    calls.push(path)
+    const file = await create(path)
+    const write = file.write.bind(file)
+    return Object.assign(file, {
+      write: (bytes: Uint8Array, at: number) => (isHung ? repaired.promise : Promise.resolve()).then(() => write(bytes, at)),
+    })
+  }
+  const { disk } = await RaftDisk.open({ dir: '/data', files, clusterId: 'c1u2s3t4e5r6', nodeId: 7 })
+  t.teardown(() => disk.close())
+  isHung = true
+  void disk.append([{ hardState: { term: 1, vote: 0, commit: 0 } }])
+  const received = disk.receiveSnapshot({ index: 7, term: 1, sizeBytes: 100, crc: 0 })
+  await nextTurn()
+  t.notMatch(calls.join(), /snapshots/)
+  repaired.resolve()
+  await received
+  t.match(calls.join(), /snapshots/)
 })
 
 t.test('pruning keeps the newest snapshots and one that is not marked yet', async (t) => {

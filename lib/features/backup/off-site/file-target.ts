@@ -3,13 +3,12 @@
  * a missing mount usually causes an error.
  */
 import { randomBytes } from 'node:crypto'
-import { mkdir, open, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { readdir, readFile, realpath, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { abortable } from '../../../base/async/abort.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { codeOf, isSkeinError } from '../../../base/errors.js'
-import { syncDirectory } from '../../../base/storage/atomic-file.js'
-import { rename } from '../../../base/storage/busy-files.js'
+import { mkdir, openForWriting, rename, rm, rmdir, syncDirectory } from '../../../base/storage/queued-files.js'
 import { targetOutage } from './outages.js'
 import { type ObjectStore, objectBytesMax, type StoredObject, targetFault, targetFullMessage, throwIfAborted } from './target.js'
 
@@ -45,15 +44,23 @@ export function fileTarget(url: string, root: string): ObjectStore {
   }
   return {
     url,
-    put: (key, parts, signal) => run(signal, () => write(root, key, parts)),
+    put: (key, parts, signal) => run(signal, async () => write(await resolved(root), key, parts)),
     get: (key, signal) => run(signal, () => read(join(root, key)).catch(ignoreErrorCode('ENOENT'))),
     list: (prefix, signal) => run(signal, () => stat(root).then(() => list(root, prefix))),
     delete: (key, signal) =>
       run(signal, async () => {
-        await rm(join(root, key), { force: true })
-        await rmdir(dirname(join(root, key))).catch(() => undefined) // the folder has other objects
+        const file = join(await resolved(root), key)
+        await rm(file, { force: true })
+        await rmdir(dirname(file)).catch(() => undefined) // the folder has other objects
       }),
   }
+}
+
+/** Follows symbolic links, so that writes to a network mount do not join the queue of the disk that holds the link. */
+async function resolved(path: string): Promise<string> {
+  return await realpath(path).catch(async () =>
+    dirname(path) === path ? path : join(await resolved(dirname(path)), basename(path)),
+  )
 }
 
 async function write(root: string, key: string, parts: readonly Uint8Array[]): Promise<void> {
@@ -65,10 +72,13 @@ async function write(root: string, key: string, parts: readonly Uint8Array[]): P
   }
   const temporary = `${file}.${randomBytes(4).toString('hex')}.part`
   try {
-    const handle = await open(temporary, 'wx', 0o600)
-    await writeFile(handle, parts)
-      .then(() => handle.sync())
-      .finally(() => handle.close())
+    const handle = await openForWriting(temporary, 'wx', 0o600)
+    try {
+      for (const part of parts) await handle.writeFile(part)
+      await handle.sync()
+    } finally {
+      await handle.close()
+    }
     await rename(temporary, file)
   } catch (error) {
     await rm(temporary, { force: true }).catch(() => undefined) // report the first error

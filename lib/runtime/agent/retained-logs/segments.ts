@@ -2,8 +2,9 @@
  * The storage backends of a node's log archive: files, or memory. A segment is one chunk of one task's log, in the record format
  * of `TaskLog`.
  */
-import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs, writeFile } from 'node:fs/promises'
+import { readdir, readFile, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { appendFile, mkdir, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
 import { parseTaskId } from '../../../model/tasks/task.js'
 import { MemorySegment } from '../../drivers/log-segment.js'
 

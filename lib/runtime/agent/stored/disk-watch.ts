@@ -27,7 +27,7 @@ export class DiskWatch {
     return this.#writeAgeMs >= stalledAfterMs
   }
 
-  /** Follows a writer that makes one write at a time. */
+  /** Follows the oldest unfinished write of a writer. */
   follow(currentWrite: CurrentWrite): void {
     this.#writers.set(currentWrite, { write: undefined, ageMs: 0 })
   }
@@ -42,7 +42,7 @@ export class DiskWatch {
     let ticks = 0
     this.follow(() => probing)
     return clock.every(tickMs, () => {
-      // Each hung write blocks one of libuv's four threads, so make no test write while another write is waiting.
+      // A write that is waiting already tests the disk.
       if (++ticks % probeEveryTicks === 0 && this.#writeAgeMs === 0)
         probing ??= probe().then(() => {
           probing = undefined

@@ -8,11 +8,12 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
+import { mkdir, rename, rm, writeFile } from '../../../base/storage/queued-files.js'
 
 /** What the helper removes for one task. */
 export interface GuardedResources {

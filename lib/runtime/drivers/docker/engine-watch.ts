@@ -136,7 +136,9 @@ export class EngineWatch {
     // A directory is not visible if the engine runs in a virtual machine, or the peer in a container. Only root sees whether the
     // volumes have a disk of their own.
     const dirs = [DockerRootDir, layersDir ?? '', `${DockerRootDir}/volumes`]
-    const disks = await Promise.all(dirs.map((dir) => statfs(dir).catch(() => undefined)))
+    const disks: (StatsFs | undefined)[] = []
+    // One at a time, because each query of a hung disk blocks a thread.
+    for (const dir of dirs) disks.push(await statfs(dir).catch(() => undefined))
     const trouble = diskProblem(DockerRootDir, disks[0]) ?? (layersDir && diskProblem(layersDir, disks[1]))
     const free = disks.flatMap((disk) => (disk?.blocks ? disk.bavail * disk.bsize : []))
     const health = {

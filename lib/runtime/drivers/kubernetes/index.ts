@@ -3,7 +3,7 @@
  * because it uses that pod's service account.
  * Preview: see docs/reference/stability.md.
  *
- * May import: base, model, drivers. Must never know: the cluster, sessions, why a task exists.
+ * May import: base, storage, model, drivers. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
 export { kubernetesDriver } from './kubernetes-driver.js'

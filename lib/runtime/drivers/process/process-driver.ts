@@ -4,10 +4,11 @@
  * the tasks if the peer dies.
  */
 import { randomUUID } from 'node:crypto'
-import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
+import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, SkeinError } from '../../../base/errors.js'
+import { mkdir, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
 import { needsWsl } from '../../../base/windows.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
 import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'

@@ -4,10 +4,11 @@
  * socket, by which other peers detect that its owner has died.
  */
 import { accessSync, constants, mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
-import { readdir, rm, stat, writeFile } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { isError } from '../../../base/errors.js'
+import { rm, writeFile } from '../../../base/storage/queued-files.js'
 import { sumBy } from '../../../base/values/sum.js'
 import type { Assigned } from '../driver.js'
 import { hasOwnerExited, LivenessSocket, sharesPidNamespace } from './liveness-socket.js'

@@ -2,8 +2,9 @@
  * Stores the HTTP access logs of this node, one rotated log for each service. It runs in the peer, and receives the records from
  * the proxy process.
  */
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { mkdir, rm } from '../../../base/storage/queued-files.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import { TaskLog } from '../../drivers/task-log.js'
 import type { AccessRecords } from '../proxy/http/request-trace.js'

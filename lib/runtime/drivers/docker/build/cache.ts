@@ -2,9 +2,10 @@
  * Limits the build cache that skein's builds leave in the Docker engine. What each build added (a "generation") is listed in a
  * file in the peer's data directory, so the list survives a restart.
  */
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
+import { mkdir, rename, writeFile } from '../../../../base/storage/queued-files.js'
 import { type Engine, ignoreStatuses } from '../engine.js'
 import { namesOf } from '../images/image-marks.js'
 import { hasContainerdStore, inspectImage } from '../images/image-requests.js'

@@ -4,9 +4,10 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { type FileHandle, open, unlink } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, posix } from 'node:path'
+import { openForWriting, unlink } from '../../../../base/storage/queued-files.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../files/tar.js'
 
 export interface ContextEntry {
@@ -42,7 +43,7 @@ export class ContextFile {
   /** The kernel frees the file when it is closed, also after a crash. */
   static async of(archive: AsyncIterable<Uint8Array>, dir = tmpdir()): Promise<ContextFile> {
     const path = join(dir, `skein-build-${randomUUID()}`)
-    const context = new ContextFile(await open(path, 'ax+', 0o600))
+    const context = new ContextFile(await openForWriting(path, 'ax+', 0o600))
     try {
       await unlink(path)
       for await (const data of archive) {

@@ -4,8 +4,9 @@
  * containers must leave free.
  */
 import { randomBytes } from 'node:crypto'
-import { mkdir, rm, statfs, writeFile } from 'node:fs/promises'
+import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { mkdir, rm, writeFile } from '../../../../base/storage/queued-files.js'
 import { freeBytesMin } from '../engine-watch.js'
 import { type DiskSpace, floorOf, hasAmpleSpace } from './rules.js'
 

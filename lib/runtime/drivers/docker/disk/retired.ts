@@ -3,10 +3,11 @@
  * former anonymous or image volume, which skein keeps for a while. The leader sends their names in advance, so deleting them
  * needs no leader.
  */
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
+import { mkdir, writeFile } from '../../../../base/storage/queued-files.js'
 import type { Engine } from '../engine.js'
 import { removeVolume } from '../volume-mounts.js'
 import type { GuardDeps } from './guard.js'

@@ -3,12 +3,12 @@
  * form, the digests are the same for Docker's classic image store and for containerd's.
  */
 import { createHash } from 'node:crypto'
-import { createWriteStream } from 'node:fs'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { SkeinError } from '../../../../base/errors.js'
+import { mkdtemp, openForWriting, rm } from '../../../../base/storage/queued-files.js'
 import { imageConfigBytesMax, readImageConfig } from '../../../../model/data/stored-image.js'
 import { readTar } from '../../../files/tar-reader.js'
 import type { Engine } from '../engine.js'
@@ -109,16 +109,19 @@ async function spool(content: AsyncIterable<Buffer>, path: string): Promise<Save
     yield* rest
   }
   const hash = createHash('sha256')
-  async function* hashed(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let sizeBytes = 0
+  async function save(chunks: AsyncIterable<Buffer>): Promise<void> {
     for await (const chunk of chunks) {
+      const written = file.writeFile(chunk)
       hash.update(chunk)
-      yield chunk
+      sizeBytes += chunk.length
+      await written
     }
   }
   const decompressor = await decompressorFor(head, bufferBytes)
-  const file = createWriteStream(path, { mode: 0o600, highWaterMark: 2 * bufferBytes })
-  await pipeline(allChunks, decompressor, hashed, file)
-  return { digest: `sha256:${hash.digest('hex')}`, sizeBytes: file.bytesWritten, path }
+  const file = await openForWriting(path, 'w', 0o600)
+  await pipeline(allChunks, decompressor, save).finally(() => file.close())
+  return { digest: `sha256:${hash.digest('hex')}`, sizeBytes, path }
 }
 
 /** An engine writes 32 KiB at a time, and each chunk costs a trip to the thread pool for unpacking and another for writing. */

@@ -3,10 +3,11 @@
  * its task ends, so that the next task of the same slot (replica) can start it again.
  */
 
-import { mkdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { writeFileAtomic } from '../../../../base/storage/atomic-file.js'
+import { mkdir } from '../../../../base/storage/queued-files.js'
 import { array, boolean, natural, number, object, oneOf, optional, read, record, string } from '../../../../base/wire/decode.js'
 import type { GenericIds } from '../../../../model/nodes/generic.js'
 import { type SetAsideContainer, setAsideReasons } from '../../../../model/nodes/set-aside.js'
