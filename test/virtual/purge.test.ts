@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
-import { connect, startPeer } from './support.js'
+import { connect, pass, startPeer } from './support.js'
 
 const codec = { encode: (amount: number) => Uint8Array.of(amount), decode: ([amount = 0]: Uint8Array) => amount }
 
@@ -59,6 +59,17 @@ t.test('a purge lists what it deletes, leaves other namespaces alone, and a recr
   t.strictSame([await count('shop'), await count('blog')], [1, 2])
   await namespaces.remove('blog', { ...purge, wait: false })
   await t.rejects(peer.namespace('blog').kv.put('late', 'x'), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test("a purge ends the events of the namespace's queues, also of one without jobs", async (t) => {
+  await namespaces.create({ name: 'idle' })
+  const events = createQueue(peer.namespace('idle'), 'mail').events()
+  await events.ready
+  const ended = events[Symbol.asyncIterator]()
+    .next()
+    .catch((error: unknown) => error)
+  await namespaces.remove('idle', purge)
+  t.match(await Promise.race([ended, pass(100)]), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
 t.test('a purge of default, or by a key of that namespace, is refused', async (t) => {

@@ -25,7 +25,7 @@ import { JobReservations, type ReservationDeps } from './reservations.js'
 import { ResultFeeds } from './result-feeds.js'
 
 export interface QueueControllerDeps extends ReservationDeps, QueueFollowerDeps {
-  readonly store: Pick<Store, 'view' | 'submit' | 'time'>
+  readonly store: Pick<Store, 'view' | 'submit' | 'time' | 'onWrite'>
   readonly logger: Pick<Logger, 'debug'>
 }
 
@@ -57,6 +57,7 @@ export class QueueController implements Controller {
   #unobserve: (() => void) | undefined
   #cancelHeartbeats: (() => void) | undefined
   #cancelClockChecks: (() => void) | undefined
+  #unwatchNamespaces: (() => void) | undefined
   #isStopped = false
 
   constructor(deps: QueueControllerDeps, activity: JobActivity) {
@@ -72,12 +73,17 @@ export class QueueController implements Controller {
       if (job !== undefined && isRevoked(job)) this.workers.notify(queue, job.hold?.lease)
       this.#checkSoon(queue)
     })
+    // A reader finds out that its namespace was removed when it is woken.
+    this.#unwatchNamespaces = this.#deps.store.onWrite(['namespace'], () => {
+      for (const feed of this.activity.events.feeds()) feed.poke()
+    })
     for (const record of this.#queues.all()) this.#checkSoon(nameKey(record))
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#unobserve?.()
+    this.#unwatchNamespaces?.()
     this.#cancelHeartbeats?.()
     this.#cancelClockChecks?.()
     this.#reservations.watch([])
