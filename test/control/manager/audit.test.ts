@@ -51,6 +51,15 @@ t.test(
   },
 )
 
+t.test("a task that is given by its id is recorded with its service's name, within the caller's namespace", async (t) => {
+  const tables = new Tables()
+  const record = { id: 'job000000000', namespace: 'shop', spec: { name: 'backfill' } }
+  Object.assign(tables, { service: (id: string) => (id === record.id ? record : undefined) })
+  const attach = { ref: 'job000000000.1.0', request: { type: 'attach' } }
+  t.match(describeCall(tables, 'tasks.exec', attach, principal, 'shop'), { name: attach.ref, detail: /^service backfill$/ })
+  t.equal(describeCall(tables, 'tasks.exec', attach, principal, 'blog').detail, '')
+})
+
 t.test('an entry contains no secret value that the caller sent', async (t) => {
   const secret = 'hunter2'
   const spec = { name: 'web', task: { image: 'nginx', env: { A: secret }, command: [secret] } }

@@ -3,6 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { retryClassOf } from '../../../base/retry.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { parseTaskId } from '../../../model/tasks/task.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
 import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { settingGroups } from '../../../model/tenants/tenant.js'
@@ -66,6 +67,9 @@ export function describeCall(
     const value = textAt(params, path)
     return value === undefined || value === 'false' ? [] : `${label} ${value}`
   })
+  // A task's id tells a reader nothing, and its service may be gone by then, as after an attached run.
+  const ofTask = seen.service(parseTaskId(input)?.service ?? '')
+  if (ofTask !== undefined) parts.unshift(`service ${ofTask.spec.name}`)
   return {
     by: principal.name || principal.node || principal.role,
     from: principal.from ?? '',
