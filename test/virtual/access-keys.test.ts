@@ -8,7 +8,7 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { type Client, type Peer, restoreBackup, writeBackup } from '../../lib/index.js'
 import { parseAccessString } from '../../lib/protocol/security/index.js'
-import { connect, eventually, freshDir, startPeer, type Teardown } from './support.js'
+import { connect, eventually, freshDir, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 const rejected = (reason: string) => ({
   code: 'ERR_SKEIN_BAD_ACCESS_KEY',
@@ -207,4 +207,21 @@ t.test('a viewer reading a stack adds no refusal to the audit trail, but listing
   t.strictSame(await rejections(), [])
   await t.rejects(viewer.secrets.list(), { code: 'ERR_SKEIN_FORBIDDEN' })
   t.match(await rejections(), [/secrets\.list/])
+})
+
+t.test("a namespace's key checks the health of that namespace", async (t) => {
+  const { client } = await startCluster(t, { managers: 1 })
+  const unplaced = { name: 'web', task: { image: 'web' }, placement: { constraints: ['node.name==none'] } }
+  for (const name of ['shop', 'blog']) await client.namespaces.create({ name })
+  const monitor = await connect((await client.access.create({ name: 'monitor', role: 'viewer', namespace: 'shop' })).key)
+  t.teardown(() => monitor.stop())
+  await client.namespace('blog').services.create(unplaced)
+  await pass(10_000)
+  const { safe, findings } = await monitor.doctor({ health: true })
+  t.equal(safe, true, "another namespace's outage does not count")
+  t.match(findings.at(-1), { unknown: true, text: /nodes/ }, 'it says what was not checked')
+  await client.namespace('shop').services.create(unplaced)
+  await pass(10_000)
+  t.match(await monitor.doctor({ health: true }), { safe: false })
+  await t.rejects(monitor.doctor(), { code: 'ERR_SKEIN_FORBIDDEN' }, 'only the admin learns whether a peer may stop')
 })

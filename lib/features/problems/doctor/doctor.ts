@@ -20,7 +20,7 @@ import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import { type DoctorContext, listedWarning } from './findings.js'
 import { findHosts } from './hosts.js'
-import { findScope, problemsForHealth, withOutages } from './outages.js'
+import { findLostQuorum, findScope, problemsForHealth, withOutages } from './outages.js'
 import { findOverload } from './overload.js'
 import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
@@ -63,6 +63,12 @@ async function findAll(
 ): Promise<readonly Finding[]> {
   const { cluster, calls, call } = flow
   const list = everywhere.problems(call)
+  // A namespace's key may not ask about the hosts or the certificate authority.
+  const limited = health ? await list.catch(() => undefined) : undefined
+  if (limited?.limitedTo !== undefined) {
+    const findings = withOutages(await findServices(everywhere, Promise.resolve(limited.items), call), limited.items)
+    return [...findLostQuorum(limited), ...findings, ...findScope(limited)]
+  }
   const listed = health ? problemsForHealth(list) : problemsIfKnown(list)
   // Run the calls concurrently: without a leader, each of them waits for an election.
   const [next, { items, stale }, authority, services, problems, dials] = await Promise.all([
@@ -97,7 +103,7 @@ async function findAll(
     ...services,
     ...copies,
   ]
-  return [...(health ? withOutages(findings, problems) : findings), ...findScope(await list.catch(() => undefined))]
+  return health ? withOutages(findings, problems) : findings
 }
 
 function withoutDials(error: unknown): DoctorContext['dials'] {

@@ -28,8 +28,13 @@ export function withOutages(findings: readonly Finding[], problems: readonly Pro
   ]
 }
 
-export function findScope(list: ProblemList | undefined): readonly Finding[] {
-  if (list?.limitedTo === undefined) return []
+/** For a caller who may not make the check of the quorum. Everybody sees its loss in the list. */
+export function findLostQuorum({ items }: ProblemList): readonly Finding[] {
+  return items.filter(({ id }) => id === 'quorum').map((problem) => ({ ...listedWarning('quorum', problem), state: 'stop' }))
+}
+
+export function findScope(list: ProblemList): readonly Finding[] {
+  if (list.limitedTo === undefined) return []
   const why = describeScope(list.limitedTo)
   return [findingOf('services', '', [unknownIssue({ code: 'unchecked', why }, "connect as the cluster's admin to see them")])]
 }
