@@ -129,6 +129,8 @@ export interface FoundProblem extends Omit<Problem, 'since' | 'stale' | 'affects
   readonly relapseMs?: number
   /** The ids of problems that explain this one. If one of them is listed, this problem becomes a part of it. */
   readonly causes?: readonly string[]
+  /** The evidence outlasts a cause, so the problem is listed by itself only once that has been over for this long. */
+  readonly lingerMs?: number
   /** What the cause's entry says about this problem. Default: the title. */
   readonly asEffect?: string
   /** The problem is listed only as the cause of another. */

@@ -22,6 +22,8 @@ import { type DatedProblem, dateProblems } from './list.js'
 interface OpenProblem {
   readonly problem: DatedProblem
   readonly foundAtMs: number
+  /** When one of its causes was last found too. */
+  readonly explainedAtMs?: number | undefined
 }
 
 export class OpenProblems {
@@ -55,12 +57,18 @@ export class OpenProblems {
       .map((each) => (this.#open.has(each.id) ? { ...each, graceMs: 0 } : each))
     const { problems, sinceMs } = dateProblems(relevant, this.#sinceMs, context.nowMs)
     this.#sinceMs = sinceMs
-    for (const problem of problems) this.#open.set(problem.id, { problem, foundAtMs: context.nowMs })
+    const ids = new Set<string>(problems.map(({ id }) => id))
+    for (const problem of problems) {
+      const explainedAtMs = problem.causes?.some((id) => ids.has(id)) ? context.nowMs : this.#open.get(problem.id)?.explainedAtMs
+      this.#open.set(problem.id, { problem, foundAtMs: context.nowMs, explainedAtMs })
+    }
+    const isAftermath = ({ id, causes, lingerMs = 0 }: DatedProblem): boolean =>
+      !causes?.some((cause) => ids.has(cause)) && context.nowMs - (this.#open.get(id)?.explainedAtMs ?? -Infinity) < lingerMs
     const doubted = [...this.#open.values()].flatMap((open) =>
       sinceMs.has(open.problem.id) ? [] : this.#checkResolution(context, open),
     )
     for (const id of this.#ends.keys()) if (!notices.has(id) || this.#open.has(id)) this.#ends.delete(id)
-    return [...problems, ...doubted]
+    return [...problems, ...doubted].filter((problem) => !isAftermath(problem))
   }
 
   /**

@@ -406,3 +406,21 @@ t.test('three crashes within a day are listed until they age out or the service 
   sim.deploy('v2').run(60_000)
   t.equal(check(), 'closed: the service was updated or restarted')
 })
+
+t.test("the errors that a node's problem has caused are not listed by themselves after its repair", async (t) => {
+  const last = { failed: 50, served: 0, isMixed: false, atMs: 0 }
+  for (const [servedSince, listedAfterSeconds] of [
+    [20, 45],
+    [0, 15],
+  ] as const) {
+    const [sim, open] = [web('v1', withRoute).run(10_000), new OpenProblems(features.endings)]
+    const idsWith = (writeAgeMs: number) => {
+      const traffic = { requestsOf: () => ({ requests: 100, errors: 50 }), lastRequestsOf: () => ({ ...last, servedSince }) }
+      const context = problemContextOf(sim.run(5_000), { ...loaded({ writeAgeMs }), ...traffic })
+      return listFor(open.update(context, findAll(context)), { seesCluster: true }).map(({ kind }) => kind)
+    }
+    t.same(idsWith(20_000), ['node', 'node', 'node'], 'the stalled disks explain the errors')
+    for (let seconds = 5; seconds < listedAfterSeconds; seconds += 5) t.same(idsWith(0), [], `${seconds} s after the repair`)
+    t.same(idsWith(0), ['route'], 'errors that go on are listed, and sooner if no request succeeds')
+  }
+})
