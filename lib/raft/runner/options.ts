@@ -51,8 +51,11 @@ export interface RaftRunnerOptions {
   readonly snapshotEarlyEntries?: number | undefined
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
   readonly snapshotEveryBytes?: number | undefined
-  /** Called when a snapshot fails for another reason than the last one. Default: a process warning. */
-  readonly onSnapshotFailed?: ((reason: string) => void) | undefined
+  /**
+   * Called when a snapshot fails for another reason than the last one. With `to`, the leader cannot send its snapshot to that member,
+   * and keeps trying. Default: a process warning.
+   */
+  readonly onSnapshotFailed?: ((reason: string, to?: RaftId) => void) | undefined
   /** Total send rate of snapshots in bytes per second, limited to leave capacity for heartbeats and writes. Default 16 MiB. */
   readonly snapshotBytesPerSecond?: number | undefined
   /** Entries kept in memory from before a snapshot, up to 16 MiB, so that a slightly lagging peer can catch up. Default 2,000. */
@@ -91,8 +94,10 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     tickMs: 100,
     electionTicks: 10,
     restsWhenIdle: false,
-    onSnapshotFailed: (reason: string) =>
-      process.emitWarning(`a Raft snapshot failed, so the log keeps growing: ${reason}`, 'SkeinWarning'),
+    onSnapshotFailed: (reason: string, to?: RaftId) => {
+      const what = to === undefined ? 'failed, so the log keeps growing' : `cannot be sent to member ${to}, which stays behind`
+      process.emitWarning(`a Raft snapshot ${what}: ${reason}`, 'SkeinWarning')
+    },
     snapshotEveryEntries: 10_000,
     snapshotEarlyEntries: 1e9,
     snapshotEveryBytes: 64 * 1024 * 1024,

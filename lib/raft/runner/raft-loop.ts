@@ -7,6 +7,7 @@ import createDebug from 'debug'
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { notifySafely } from '../../base/user-code.js'
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -163,6 +164,7 @@ export class RaftLoop {
         return isWaitedFor ? this.node.status().progress.get(to)?.match : undefined
       },
       sent: (to, error) => this.#snapshotSent(to, error),
+      warn: (to, reason) => notifySafely('onSnapshotFailed', () => options.onSnapshotFailed(reason, to)),
       damaged: () => this.snapshotter.spoiled(),
     })
     this.incoming = new IncomingSnapshots({

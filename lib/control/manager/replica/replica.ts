@@ -78,7 +78,10 @@ export async function openReplica(options: ReplicaOptions): Promise<StoreReplica
     // that would cost a fifth of the write throughput.
     snapshotEveryEntries: 50_000,
     snapshotEarlyEntries: 1_000,
-    onSnapshotFailed: (error) => options.logger?.warn({ error }, 'a Raft snapshot failed, so the log keeps growing'),
+    onSnapshotFailed: (error, raftId) => {
+      if (raftId === undefined) options.logger?.warn({ error }, 'a Raft snapshot failed, so the log keeps growing')
+      else options.logger?.warn({ error, raftId }, 'a Raft snapshot cannot be sent, so a manager stays behind')
+    },
     maxEntryBytes: commandBytesMax + sealedExtraBytes,
   })
   late.raft = raft

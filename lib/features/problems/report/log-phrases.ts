@@ -5,6 +5,7 @@
 export const logPhrases: readonly string[] = [
   'Docker has lost its firewall rules',
   'UDP traffic between this node and others is blocked: probes use TCP until UDP works again',
+  'a Raft snapshot cannot be sent, so a manager stays behind',
   'a Raft snapshot failed, so the log keeps growing',
   'a blob was not copied',
   'a container finds only the services of this node until it is recreated',

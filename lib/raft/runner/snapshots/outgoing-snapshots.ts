@@ -38,6 +38,8 @@ export interface OutgoingParts {
   matchOf(to: RaftId): number | undefined
   /** Sending ended; `error` only when it failed. */
   sent(to: RaftId, error: string | undefined): void
+  /** Reports the first failure since the peer last received a snapshot. */
+  warn(to: RaftId, reason: string): void
   /** This peer's file is damaged: another snapshot must take its place. */
   damaged(id: SnapshotId): void
 }
@@ -62,6 +64,8 @@ interface Sending {
   digest: SnapshotDigest | undefined
   /** The protocol's state machine, which chooses the next request and counts setbacks. */
   pieces: PieceSender | undefined
+  /** Why the last request failed or was rejected. */
+  setback?: string
 }
 
 /** Sends snapshot files in pieces, at a limited rate and one at a time per peer. */
@@ -72,6 +76,7 @@ export class OutgoingSnapshots {
   readonly #arrived = new Map<RaftId, number>()
   /** Consecutive failures by peer. Used for backoff, because the core would retry immediately. */
   readonly #failures = new Map<RaftId, number>()
+  readonly #warnedOf = new Set<RaftId>()
   /** When the rate limit, shared by all peers, allows the next piece. */
   #nextSendAtMs = 0
   sent = 0
@@ -126,6 +131,7 @@ export class OutgoingSnapshots {
     this.#sending.clear()
     this.#arrived.clear()
     this.#failures.clear()
+    this.#warnedOf.clear()
   }
 
   async #transfer(message: Message, sending: Sending): Promise<void> {
@@ -139,7 +145,7 @@ export class OutgoingSnapshots {
       const offer = encodeOffer(digest, frame(message))
       while (!pieces.isDone) {
         await this.#round({ to: message.to, sending, pieces, digest, offer, reader })
-        if (pieces.setbacks >= setbacksMax) throw this.#gaveUpError(message.to, digest)
+        if (pieces.setbacks >= setbacksMax) throw this.#gaveUpError(message.to, sending)
         if (!pieces.isDone)
           await this.#pause(backoffMs(pieces.setbacks - 1, retryBackoff, this.#parts.random), sending.abort.signal)
       }
@@ -157,18 +163,22 @@ export class OutgoingSnapshots {
     let isOver = false
     /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */
     const free: Buffer[] = []
+    const noteSetback = (reason: string): void => {
+      debug('a piece to %d failed: %s', to, reason)
+      sending.setback = reason
+    }
     const sendRequest = async (step: SenderStep, request: Buffer): Promise<void> => {
       const cancel = this.#parts.clock.after(responseTimeoutMs, () =>
         broken.abort(new Error(`no response within ${responseTimeoutMs} ms`)),
       )
       try {
         const response = decodeResponse(await abortable(this.#parts.carry(to, request, signal), signal, 'snapshot'))
-        if (response.type === 'refused') debug('%d refused a piece: %s', to, response.message)
+        if (response.type === 'refused') noteSetback(response.message)
         pieces.onResponse(step.round, response)
         if (step.type === 'piece') free.push(request)
         isOver ||= response.type === 'refused'
       } catch (error) {
-        debug('a piece to %d was lost: %s', to, messageOf(error))
+        if (!isOver) noteSetback(messageOf(signal.aborted ? signal.reason : error))
         pieces.broken(step.round)
         isOver = true
       } finally {
@@ -220,12 +230,18 @@ export class OutgoingSnapshots {
   /** Reports the failure after a backoff. Otherwise the core would retry in a tight loop. */
   #failed(to: RaftId, sending: Sending, error: unknown): void {
     if (this.#sending.get(to) !== sending) return
-    if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) {
+    const isDamaged = isSkeinError(error, 'ERR_SKEIN_CORRUPT')
+    if (isDamaged) {
       this.damaged++
       this.#parts.damaged(sending.snapshot)
     }
     const failures = this.#failures.get(to) ?? 0
     this.#failures.set(to, failures + 1)
+    // A new snapshot replaces a file that is damaged or was pruned, so that needs attention only if it happens again.
+    if (!sending.abort.signal.aborted && !(isDamaged && failures === 0) && !this.#warnedOf.has(to)) {
+      this.#warnedOf.add(to)
+      this.#parts.warn(to, messageOf(error))
+    }
     const delayMs = backoffMs(failures, retryBackoff, this.#parts.random)
     const notify = (): void => this.#ended(to, sending, messageOf(error))
     this.#pause(delayMs, sending.abort.signal).then(notify, notify)
@@ -238,12 +254,13 @@ export class OutgoingSnapshots {
       this.sent++
       this.#arrived.set(to, sending.snapshot.index)
       this.#failures.delete(to)
+      this.#warnedOf.delete(to)
     }
     this.#parts.sent(to, error)
   }
 
-  #gaveUpError(to: RaftId, { index }: SnapshotDigest): SkeinError {
-    const message = `the snapshot at ${index} did not get through to raft id ${to} in ${setbacksMax} attempts`
+  #gaveUpError(to: RaftId, { snapshot: { index }, setback }: Sending): SkeinError {
+    const message = `the snapshot at ${index} did not get through to raft id ${to} in ${setbacksMax} attempts${setback ? `: ${setback}` : ''}`
     return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: String(to) })
   }
 }

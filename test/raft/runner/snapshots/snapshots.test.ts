@@ -237,6 +237,23 @@ t.test('a damaged file at the sender is reported and replaced by a new snapshot'
   t.ok(snapshotsTaken <= 2, `${snapshotsTaken} taken`)
 })
 
+t.test('a snapshot that the sender cannot read is reported once, and sent after the repair', async (t) => {
+  let failures = 0
+  const open: WalFiles['open'] = (path) =>
+    failures-- > 0 ? Promise.reject(Object.assign(new Error('EIO: i/o error'), { code: 'EIO' })) : nodeFiles.open(path)
+  const diskOf = () => ({ ...nodeFiles, open: (path: string) => (path.includes('snapshots') ? open : nodeFiles.open)(path) })
+  const { cluster, options, behind, isBack } = await withOneBehind(t, MiB, { diskOf })
+  const warnings: string[] = []
+  const record = ({ message }: Error): void => void warnings.push(message)
+  process.on('warning', record)
+  t.teardown(() => void process.off('warning', record))
+  failures = 2
+  await cluster.start(behind, options)
+  await cluster.until(isBack)
+  t.match(warnings, [new RegExp(`cannot be sent to member ${behind}, which stays behind: .*EIO`)])
+  t.equal(warnings.length, 1)
+})
+
 t.test('startup removes unfinished snapshots unless they can be resumed', async (t) => {
   const cluster = await clusterFor(t)
   const peer = await cluster.start(1, { ...fewSnapshots, bootstrap: voters(1) })
