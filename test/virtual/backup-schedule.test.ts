@@ -2,11 +2,13 @@
  * Tests scheduled off-site backups, which the leader takes, verifies and prunes. The target is a local directory, and the API
  * calls one backup a "run". The peers run in virtual time: `pass(ms)` advances it, and `split` partitions the network.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, utimesSync, watch, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, realpathSync, renameSync, rmSync, utimesSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { silentLogger } from '../../lib/base/logger.js'
+import { openWriteQueue } from '../../lib/base/storage/write-queue.js'
 import { runName } from '../../lib/features/backup/off-site/layout.js'
 import {
   type Cluster,
@@ -253,4 +255,18 @@ t.test("a test restore runs no schedule, and its own backup is not mistaken for 
   await t.rejects(restoreRun({ ...source, dir: freshDir(t) }), { code: 'ERR_SKEIN_AMBIGUOUS' })
   await peer.rebuild.endRehearsal()
   t.match(await peer.backups.resume(), { state: 'waiting' })
+})
+
+t.test('a backup to a directory that hangs is listed before it is overdue', async (t) => {
+  const { client } = await startCluster(t, { managers: 1 })
+  const { dir, spec } = targetIn(t)
+  const { nextAt = new Date() } = await client.backups.schedule({ ...spec, cron: '0 0 * * * *' })
+  const [writes, repaired] = [await openWriteQueue(realpathSync(dir)), deferred()]
+  t.teardown(writes.close)
+  for (let count = 0; count < 2; count++) void writes.queue.run(() => repaired.promise)
+  await pass(nextAt.getTime() - clock.wallMs() + 360_000)
+  t.match(await problemsOf(client), [{ title: 'The backup target does not respond', detail: /6 min/ }])
+  repaired.resolve()
+  await eventually('the backup is complete', async () => (await client.backups.status()).lastGood)
+  t.same(await problemsOf(client), [])
 })

@@ -342,3 +342,17 @@ for (const end of ['cancelled', 'timed out', 'failed', 'completed'])
     await eventually('the app runs', async () => runs.includes('app'))
     t.strictSame(runs, end === 'completed' ? ['migrate', 'app'] : ['app'])
   })
+
+t.test('a move that makes no progress is listed until it has finished', async (t) => {
+  const { peer, h2 } = await startShop(t)
+  const listed = async () => (await peer.problems()).items.filter(({ kind }) => kind === 'volume')
+  h2.isHung = true
+  await peer.volumes.move('shop_db', 'h2', { wait: false })
+  await pass(240_000)
+  t.same(await listed(), [])
+  await pass(120_000)
+  t.match(await listed(), [{ title: 'The move of the volume shop_db to h2 makes no progress', detail: /5 min|6 min/ }])
+  h2.isHung = false
+  await pass(60_000)
+  t.same([await listed(), h2.read('shop_db/rows')], [[], 'order'])
+})

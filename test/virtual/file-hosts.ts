@@ -32,6 +32,8 @@ export class FileHost {
   isCaller = false
   /** If true, every upload fails after its data has been written. */
   isFailing = false
+  /** If true, a transfer to this host reports no progress. */
+  isHung = false
   /** The services whose containers have been created, in order. */
   readonly started: string[] = []
   readonly #root: string
@@ -148,7 +150,8 @@ export class FileHost {
         )
         return null
       },
-      readPass: ({ id }) => passes.get(id) as Promise<PassReport>,
+      readPass: ({ id }) =>
+        this.isHung ? pass(1_000).then(() => ({ doneBytes: 0, totalBytes: 1 })) : (passes.get(id) as Promise<PassReport>),
       offerUpload: async ({ id, places }) =>
         offer({
           read: () => framesOf([{ type: 'end', totalBytes: 0, changedBytes: 0 }]),

@@ -1,5 +1,6 @@
 import { managerFeature, type SpecWrite } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
+import { WorkProgress } from '../../control/manager/work-progress.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
@@ -7,7 +8,7 @@ import { DiskController } from './disks/disk-controller.js'
 import { fatesOf } from './fates.js'
 import { bindingsFor, volumeHandlers } from './handlers.js'
 import { VolumeHolds } from './holds.js'
-import { volumeProblems } from './problems.js'
+import { findStuckTransfers, volumeProblems } from './problems.js'
 import { SlotVolumeController } from './slots/controller.js'
 import { rejectDroppedDatabase } from './slots/dropped-database.js'
 import { rejectHiddenDatabase } from './slots/hidden-database.js'
@@ -30,6 +31,7 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTranspor
   const finished = new FinishedTransfers(store, deps.clock)
   const holds = new VolumeHolds(deps)
   const writers = new DatabaseWriters(deps)
+  const passes = new WorkProgress(deps.clock)
   return managerFeature({
     start: () => finished.start(),
     stop: () => finished.stop(),
@@ -43,12 +45,12 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTranspor
       () => new SlotVolumeController(deps).loop,
       () => holds.controller(),
       () => new DiskController(deps).loop,
-      () => new TransferController(deps).loop,
+      () => new TransferController(deps, passes).loop,
       () => projectFilesController(deps),
       () => writers.controller(),
     ],
     problems: {
-      finders: [...volumeProblems.finders, writers.find.bind(writers)],
+      finders: [...volumeProblems.finders, writers.find.bind(writers), (context) => findStuckTransfers(context, passes)],
       endings: { ...volumeProblems.endings, writers: writers.end.bind(writers) },
     },
     // Functions that other parts of the manager call: to record the nodes of new services' volumes, to protect a stopped

@@ -5,6 +5,7 @@
 
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
+import type { WorkProgress } from '../../control/manager/work-progress.js'
 import { overdueCopies, type SlotSnapshotSchedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
 import { isBackupCopy } from '../../model/data/copy-volume.js'
@@ -12,7 +13,7 @@ import { snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
 import { describeData, shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
-import { listOf } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration, listOf } from '../../model/nodes/host-measures.js'
 import { describeTransferReason, isPlannedWait } from '../../model/reasons/transfer.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfCopy } from '../../protocol/store/resources/transfer/queries.js'
@@ -69,6 +70,30 @@ function* findTransfers(context: ProblemContext): Generator<FoundProblem> {
     if (!explained.has(name)) yield overdueSnapshotProblem(context, name, schedule)
 }
 
+/** Finds the transfers whose nodes respond, but copy nothing. */
+export function* findStuckTransfers({ view, nowMs }: ProblemContext, passes: WorkProgress): Generator<FoundProblem> {
+  for (const { id, forMs } of passes.stuck()) {
+    const transfer = view.transfer(id)
+    if (transfer === undefined) continue
+    const [{ kind, names, to }, ends] = [transfer, endsOf(transfer)]
+    yield {
+      id: `volume/${names[0]}/${kind}`,
+      kind: 'volume',
+      severity: 'warning',
+      title: `The ${kind} of the ${dataOf(transfer)} to ${to.nodeName} makes no progress`,
+      detail: `nothing was copied for ${formatRoundedDuration(forMs)}`,
+      remedy: `check the storage and kernel log (dmesg) of ${listOf([...new Set(ends.map(({ nodeName }) => nodeName))])}; see skein volume transfers`,
+      scope: namespaceOf(transfer),
+      sinceMs: nowMs - forMs,
+      causes: ends.map(({ node }) => nodeProblemId(node)),
+    }
+  }
+}
+
+function dataOf({ names: [name = ''], namespace }: Transfer): string {
+  return `${describeData(name)}${namespace === undefined ? '' : ` in namespace ${namespace}`}`
+}
+
 function overdueSnapshotProblem(
   { view, nowMs }: ProblemContext,
   name: string,
@@ -102,7 +127,7 @@ function transferProblem(
   const cause = transferReasonOf(transfer)
   const reason = cause === undefined ? '' : describeTransferReason(cause)
   const [name = ''] = names
-  const data = `${describeData(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
+  const data = dataOf(transfer)
   const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
   if (scheduledAtMs !== undefined) {
     const service = phase === 'failed' ? schedules.find((each) => coversNames(transfer, each))?.service : undefined

@@ -8,6 +8,7 @@ import { dayMs } from '../../../base/clock.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import type { WorkProgress } from '../../../control/manager/work-progress.js'
 import { checksumOf, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -21,7 +22,7 @@ import { type ObjectStore, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
 import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
 import { savedBindings } from './plan.js'
-import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.js'
+import { guardedTarget, type StoredTarget, trackedTarget, unsealTarget } from './stored-target.js'
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
 const checkIntervalMs = 3_600_000
@@ -31,7 +32,8 @@ const sleepMaxMs = 60_000
 /** A failure is stored in the log, and may name many volumes. */
 const failureCharsMax = 2_000
 
-export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
+/** @param requests Tracks the requests to the target. */
+export function backupScheduleController(deps: FeatureDeps, requests: WorkProgress): ControllerLoop {
   const { store, clock } = deps
   let checkAtMs = clock.now() + sleepMaxMs
   return controllerLoop(deps, {
@@ -48,7 +50,7 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
         if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
       })
       try {
-        const round = new ScheduleRound(deps, schedule, anySignal([signal, replaced.signal]))
+        const round = new ScheduleRound(deps, schedule, requests, anySignal([signal, replaced.signal]))
         await round.check({ mayPrune: untilRunMs <= 0 && (await round.run()) })
         checkAtMs = clock.now() + checkIntervalMs
       } catch (error) {
@@ -69,12 +71,12 @@ class ScheduleRound {
   readonly #stored: StoredTarget
   readonly #target: ObjectStore
 
-  constructor(deps: FeatureDeps, schedule: ScheduleRecord, signal: AbortSignal) {
+  constructor(deps: FeatureDeps, schedule: ScheduleRecord, requests: WorkProgress, signal: AbortSignal) {
     this.#deps = deps
     this.#schedule = schedule
     this.#signal = signal
     this.#stored = unsealTarget(deps, schedule)
-    this.#target = guardedTarget(deps, this.#stored)
+    this.#target = trackedTarget(guardedTarget(deps, this.#stored), requests)
   }
 
   /** Resolves with true if the run is complete. */

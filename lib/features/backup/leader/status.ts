@@ -5,8 +5,10 @@
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../../control/manager/problem-outcome.js'
+import type { WorkProgress } from '../../../control/manager/work-progress.js'
 import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
 import { ageText } from '../../../model/data/transfer.js'
+import { formatRoundedDuration } from '../../../model/nodes/host-measures.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupStatus } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
@@ -94,6 +96,18 @@ function* findProblems({ view, wallMs }: ProblemContext): Generator<FoundProblem
       pruned.failure,
       'allow the credentials to delete objects, or turn retention off with skein backups schedule URL --no-prune',
     )
+}
+
+export function findStuckTarget({ nowMs }: ProblemContext, requests: WorkProgress): readonly FoundProblem[] {
+  return requests.stuck().map(({ forMs }) => ({
+    id: 'backup/target',
+    kind: 'backup',
+    severity: 'warning',
+    title: 'The backup target does not respond',
+    detail: `no request to it has finished for ${formatRoundedDuration(forMs)}`,
+    remedy: "check the target and its mount, and the kernel log (dmesg) of the leader's host",
+    sinceMs: nowMs - forMs,
+  }))
 }
 
 /**

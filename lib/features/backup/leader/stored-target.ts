@@ -12,6 +12,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
 import type { CallContext } from '../../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import type { WorkProgress } from '../../../control/manager/work-progress.js'
 import { type ScheduleRecord, scheduleId } from '../../../model/data/off-site.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
@@ -61,6 +62,18 @@ export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): ObjectSt
     ...target,
     put: (key, parts, signal) => check(signal).then(() => target.put(key, parts, signal)),
     list: (prefix, signal) => check(signal).then(() => target.list(prefix, signal)),
+  }
+}
+
+/** A request to a directory has no time limit, and never ends while its mount hangs. */
+export function trackedTarget(target: ObjectStore, requests: WorkProgress): ObjectStore {
+  const { url } = target
+  return {
+    url,
+    put: (...args) => requests.track(url, () => target.put(...args)),
+    get: (...args) => requests.track(url, () => target.get(...args)),
+    list: (...args) => requests.track(url, () => target.list(...args)),
+    delete: (...args) => requests.track(url, () => target.delete(...args)),
   }
 }
 

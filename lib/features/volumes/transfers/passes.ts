@@ -106,6 +106,7 @@ export async function runPass(
   deps: PassDeps,
   transfer: Transfer,
   signal: AbortSignal,
+  progressed: () => void,
 ): Promise<{ readonly changedBytes: number; readonly totalBytes: number }> {
   const { store, engines } = deps
   const { kind, names, parts, to, pass, phase, namespace, leg } = transfer
@@ -142,7 +143,7 @@ export async function runPass(
     engineCallTimeoutMs,
     signal,
   )
-  for (;;) {
+  for (let lastBytes = 0; ; ) {
     const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.call(
       to.node,
       'readPass',
@@ -156,6 +157,8 @@ export async function runPass(
     if (failure?.isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(failure.why))
       throw new PermanentError((await lackWithoutUndo(deps, transfer, signal)) ?? failure.why)
     if (failure !== undefined) throw new (failure.isFinal ? PermanentError : Error)(failure.why)
+    if (doneBytes + totalBytes !== lastBytes) progressed()
+    lastBytes = doneBytes + totalBytes
     const now = store.view().transfer(transfer.id)
     if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
       await submitAll(

@@ -12,6 +12,7 @@ import {
   type ControllerRound,
   controllerLoop,
 } from '../../../control/manager/controllers/controller.js'
+import type { WorkProgress } from '../../../control/manager/work-progress.js'
 import {
   isCaughtUpAfter,
   opsAfterTransferFailure,
@@ -48,10 +49,13 @@ const discardPauseMaxMs = 60_000
 export class TransferController {
   readonly loop: ControllerLoop
   readonly #deps: PassDeps & ControllerDeps
+  /** Tracks the passes, by the id of their transfer. */
+  readonly #progress: WorkProgress
   /** The abort controller of each running step, with a check for whether the step has become obsolete. */
   readonly #steps = new Map<AbortController, () => boolean>()
 
-  constructor(deps: PassDeps & ControllerDeps) {
+  constructor(deps: PassDeps & ControllerDeps, progress: WorkProgress) {
+    this.#progress = progress
     this.#deps = deps
     this.loop = controllerLoop(deps, {
       name: 'transfers',
@@ -111,7 +115,9 @@ export class TransferController {
     if (work === 'prepare') return await prepareTransfer(this.#deps, was, signal)
     const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
     await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
-    const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#deps, { ...was, pass }, signal)
+    const { changedBytes, totalBytes: sizeBytes } = await this.#progress.track(id, (progressed) =>
+      runPass(this.#deps, { ...was, pass }, signal, progressed),
+    )
     // A restore's other legs fetch the snapshot, save an undo snapshot, or revert to that. Only `write` finishes the transfer
     // here.
     if (leg === 'fetch' || (leg !== 'write' && work === 'last-pass'))
