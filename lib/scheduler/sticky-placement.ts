@@ -8,7 +8,7 @@
  */
 
 import { noResources, resourcesFit } from '../model/spec/resources.js'
-import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
+import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { endedWithNode, isTerminal, type Task } from '../model/tasks/task.js'
 import { hasReason } from '../model/tasks/task-status.js'
 import { lastRunOf } from '../protocol/store/resources/volume/queries.js'
@@ -19,7 +19,7 @@ import { NodeFilters } from './filters.js'
 import { isInService, lastPlaced, type TaskGroup } from './groups.js'
 import { type NodeTable, nodeStatusCodes } from './node-table.js'
 import { fillPenalty, isLightPenalty } from './rank.js'
-import { hasCapacityToReplace } from './suitable.js'
+import { hasCapacityOn } from './suitable.js'
 
 export interface StickyPlacement {
   readonly tasks: readonly number[]
@@ -52,18 +52,8 @@ export function awaitsNode(view: StoreView, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
   if (!resourcesFit(spec.task.reserve, node.description?.resources ?? noResources)) return false
-  const fitsThere = (each: ResolvedServiceSpec): boolean => fitsInPlaceOf(view, service, each, standInOn(id, task))
+  const fitsThere = (each: ResolvedServiceSpec): boolean => hasCapacityOn(view, service, each, id)
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
-}
-
-/** True if the giver's node can take a task once the giver has ended. All the service's other tasks count against `maxPerNode`. */
-function fitsInPlaceOf(view: StoreView, service: Service, spec: ResolvedServiceSpec, giver: Task): boolean {
-  return hasCapacityToReplace(view, service, spec, giver, () => true)
-}
-
-/** Stands in for the giver that a parked slot lacks. It has ended, so it frees no capacity. */
-function standInOn(node: string, task: Task): Task {
-  return { ...task, node, observed: 'shutdown' }
 }
 
 /** Such a node takes no task now, but soon responds or is marked down. A short stall must not separate a slot from its data. */
@@ -104,7 +94,7 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
   fillPenalty(table, group, failures, nowMs)
   /** Whether a task should wait for the node with its data, on which the table has no headroom. */
   const waitsFor = (node: string, row: number, task: Task, giver: Task | undefined): boolean => {
-    const fits = (): boolean => fitsInPlaceOf(view, service, group.spec, giver ?? standInOn(node, task))
+    const fits = (): boolean => hasCapacityOn(view, service, group.spec, node, giver)
     // A pass pauses between its steps, so the node may have booted or freed capacity meanwhile. The next pass will see that.
     if (table.version !== view.version && fits()) return true
     if (giver === undefined) return awaitsNode(view, task, node)

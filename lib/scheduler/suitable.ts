@@ -53,6 +53,17 @@ export function hasCapacityToReplace(
   return node !== undefined && obeys(node, rulesForPlacing(view, spec)) && hasCapacity(view, node, service, spec, stays, replaced)
 }
 
+/**
+ * True when the node can take another task of the service, all of whose other tasks count against `maxPerNode`.
+ * @param giver A task on that node that counts as already stopped.
+ */
+export function hasCapacityOn(view: StoreView, service: Service, spec: ResolvedServiceSpec, id: string, giver?: Task): boolean {
+  const node = view.node(id)
+  return (
+    node !== undefined && obeys(node, rulesForPlacing(view, spec)) && hasCapacity(view, node, service, spec, () => true, giver)
+  )
+}
+
 function obeys({ id }: Node, rules: readonly ResolvedAffinityRule[]): boolean {
   return !rules.some((rule) => breaksAffinity(rule, id))
 }

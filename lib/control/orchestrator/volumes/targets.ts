@@ -20,7 +20,6 @@ import {
   stackMoveCommand,
 } from '../../../model/stacks/stack-node.js'
 import { instantReports } from '../../../model/tasks/reports.js'
-import type { Task } from '../../../model/tasks/task.js'
 import { RoutedPlacement } from '../../../protocol/store/resources/routed/queries.js'
 import { followedStackOf, hasLostItsNode, membersOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
@@ -28,7 +27,7 @@ import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/
 import type { SlotRef } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
-import { hasCapacityToReplace } from '../../../scheduler/index.js'
+import { hasCapacityOn } from '../../../scheduler/index.js'
 import { evaluateStops, type StopDecision } from '../stops/evaluate-stops.js'
 import { TaskRanking } from '../stops/task-ranking.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
@@ -73,10 +72,7 @@ export function unsuitabilityOf(view: StoreView, names: readonly string[], node:
     if (there.length > 0 || node.state !== 'ready') continue
     const blocker = driverBlocker(ready, spec.task) ?? RoutedPlacement.of(view, spec.task)?.blocker(ready)
     if (blocker !== undefined) return `${spec.name} cannot run on ${node.name}: ${blocker}`
-    // Replacing a made-up, ended task on the node frees nothing, so this tests the node's free capacity.
-    const ended = { ...slot, node: node.id, observed: 'shutdown' } as Task
-    if (!hasCapacityToReplace(view, service, spec, ended, () => true))
-      return `${node.name} has no capacity for ${spec.name}, or lacks its driver`
+    if (!hasCapacityOn(view, service, spec, node.id)) return `${node.name} has no capacity for ${spec.name}, or lacks its driver`
     need = addResources(need, spec.task.reserve)
   }
   for (const { service, specVersion, holding } of need === noResources ? [] : view.sharesOfNode(node.id)) {
