@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
-import { describeManifest } from '../../../../lib/runtime/drivers/docker/images/registry-client.js'
+import { findManifest } from '../../../../lib/runtime/drivers/docker/images/registry-client.js'
 
 t.test("a manifest is described directly, or through its platform's entry in an index", async (t) => {
   const stored = new Map<string, { mediaType: string; body: string }>()
@@ -27,7 +27,7 @@ t.test("a manifest is described directly, or through its platform's entry in an 
   const registry = `127.0.0.1:${(server.address() as AddressInfo).port}`
   const access = { credentials: undefined, isInsecure: true, signal: new AbortController().signal }
   const describe = (digest: string, platform: string) =>
-    describeManifest({ registry, repository: 'base', digest } as never, platform, access)
+    findManifest({ registry, repository: 'base', digest } as never, platform, access).then(({ descriptor }) => descriptor)
 
   for (const [architecture, image] of images)
     for (const { digest } of [image, index]) t.strictSame(await describe(digest, `linux/${architecture}`), image)

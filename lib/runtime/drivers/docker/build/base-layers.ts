@@ -38,18 +38,21 @@ type FoundImage = Pick<Dockerode.ImageInspectInfo, 'Id' | 'Os' | 'Architecture' 
 /** Does nothing if the engine has all layers. @param found The engine's record of `image`. */
 export async function fetchSkippedLayers(ledger: ImageLedger, job: Job, image: string, found: FoundImage): Promise<void> {
   const { engine, signal, print } = job
-  for (const manifest of await incompleteManifests(job, image, found)) {
+  const platform = [found.Os, found.Architecture, found.Variant].filter(Boolean).join('/')
+  for (const listed of await incompleteManifests(job, found.Id)) {
     print(`downloading the layers of ${image} that the engine has skipped`)
-    const reference = { ...parseImage(image), digest: manifest.digest }
+    const reference = { ...parseImage(image), digest: listed.digest }
     const access = await accessTo(job, reference.registry)
-    const { downloadLayers } = await import('../images/registry-client.js')
+    const { downloadLayers, findManifest } = await import('../images/registry-client.js')
+    const manifest = await findManifest(reference, platform, access)
+    const descriptor = { ...manifest.descriptor, ...listed, digest: manifest.descriptor.digest }
     let downloadFailure: unknown
     async function* archive(name: string): AsyncGenerator<Uint8Array> {
-      const manifests = [{ ...manifest, annotations: { 'io.containerd.image.name': name } }]
+      const manifests = [{ ...descriptor, annotations: { 'io.containerd.image.name': name } }]
       yield* jsonEntry('oci-layout', { imageLayoutVersion: '1.0.0' })
       yield* jsonEntry('index.json', { schemaVersion: 2, manifests })
       try {
-        for await (const { digest, size, content } of downloadLayers(reference, access))
+        for await (const { digest, size, content } of downloadLayers(reference, manifest, access))
           yield* entry(`blobs/${digest.replace(':', '/')}`, size, content)
       } catch (error) {
         downloadFailure = error
@@ -72,18 +75,13 @@ export async function fetchSkippedLayers(ledger: ImageLedger, job: Job, image: s
   }
 }
 
-async function incompleteManifests(job: Job, image: string, found: FoundImage): Promise<readonly Descriptor[]> {
-  const { engine, signal } = job
+/** The engine's descriptors. An older engine yields only a digest, which may be that of an index. */
+async function incompleteManifests({ engine, signal }: Job, id: string): Promise<readonly Pick<Descriptor, 'digest'>[]> {
   if (!(await hasContainerdStore(engine, signal))) return []
   const images: readonly ListedManifests[] = await listImages(engine, signal, { manifests: true })
-  const listed = images.find(({ Id }) => Id === found.Id)
+  const listed = images.find(({ Id }) => Id === id)
   // An older engine leaves an image that lacks layers out of its list. The image's id is its digest in the registry.
-  if (listed === undefined && minorOf((await engine.version(signal)).ApiVersion) < manifestsMinor) {
-    const { describeManifest } = await import('../images/registry-client.js')
-    const reference = { ...parseImage(image), digest: found.Id }
-    const platform = [found.Os, found.Architecture, found.Variant].filter(Boolean).join('/')
-    return [await describeManifest(reference, platform, await accessTo(job, reference.registry))]
-  }
+  if (listed === undefined && minorOf((await engine.version(signal)).ApiVersion) < manifestsMinor) return [{ digest: id }]
   // An index also lists platforms that were never pulled. The engine has no configuration for those.
   return (listed?.Manifests ?? [])
     .filter(({ Kind, Available, Size, Descriptor }) => Kind === 'image' && !Available && Size.Content > Descriptor.size)

@@ -63,6 +63,8 @@ interface Manifest {
   readonly manifests?: readonly ImageVariant[]
 }
 
+type FetchedManifest = Manifest & { readonly descriptor: Descriptor }
+
 /** Includes the list types, so that one digest serves nodes of all platforms. */
 const accept = [
   'application/vnd.oci.image.index.v1+json',
@@ -108,28 +110,30 @@ export async function hashManifest(reference: ImageReference, access: RegistryAc
 /** The per-platform images of an index. Empty for a single-platform image, or if the index cannot be fetched. Never rejects. */
 export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly ImageVariant[]> {
   try {
-    const { body } = await request('GET', reference.registry, manifestPath(reference), access)
-    if (`sha256:${createHash('sha256').update(body).digest('hex')}` !== reference.digest) return []
-    return ((JSON.parse(body.toString()) as { manifests?: ImageVariant[] }).manifests ?? []).filter(({ digest }) =>
-      digestForm.test(digest),
-    )
+    const { manifests = [] } = await fetchManifest(reference, access)
+    return manifests.filter(({ digest }) => digestForm.test(digest))
   } catch {
     return [] // the engine's own pull then reports the reason
   }
 }
 
-/** Describes the manifest with the reference's digest. If that is an index, describes its manifest for the platform. */
-export async function describeManifest(reference: ImageReference, platform: string, access: RegistryAccess): Promise<Descriptor> {
-  const { descriptor, manifests } = await fetchManifest(reference, access)
-  if (manifests === undefined) return descriptor
-  const digest = variantFor(manifests, platform)?.digest ?? ''
+/** Fetches the manifest with the reference's digest. If that is an index, fetches its manifest for the platform. */
+export async function findManifest(
+  reference: ImageReference,
+  platform: string,
+  access: RegistryAccess,
+): Promise<FetchedManifest> {
+  const fetched = await fetchManifest(reference, access)
+  if (fetched.manifests === undefined) return fetched
+  const digest = variantFor(fetched.manifests, platform)?.digest ?? ''
   if (!digestForm.test(digest)) throw new Error(`${reference.registry} has no such image for ${platform}`)
-  return (await fetchManifest({ ...reference, digest }, access)).descriptor
+  return await fetchManifest({ ...reference, digest }, access)
 }
 
-/** The compressed layers of the manifest with the reference's digest. Read each layer's content before asking for the next. */
+/** The compressed layers of a manifest. Read each layer's content before asking for the next. */
 export async function* downloadLayers(
   reference: ImageReference,
+  { layers }: Manifest,
   access: RegistryAccess,
 ): AsyncGenerator<Layer & { readonly content: AsyncIterable<Buffer> }> {
   const { registry, repository } = reference
@@ -145,14 +149,13 @@ export async function* downloadLayers(
     }
     if (leftBytes !== 0 || `sha256:${hash.digest('hex')}` !== digest) throw new Error(`${registry} has sent a damaged layer`)
   }
-  const { layers } = await fetchManifest(reference, access)
   if (!layers?.every(({ digest, size }) => digestForm.test(digest) && Number.isSafeInteger(size) && size >= 0))
     throw new Error(`${registry} has sent a damaged manifest`)
   for (const layer of layers) yield { ...layer, content: contentOf(layer) }
 }
 
 /** Rejects unless the manifest has the reference's digest. */
-async function fetchManifest(reference: ImageReference, access: RegistryAccess): Promise<Manifest & { descriptor: Descriptor }> {
+async function fetchManifest(reference: ImageReference, access: RegistryAccess): Promise<FetchedManifest> {
   const { headers, body } = await requestOrThrow('GET', reference.registry, manifestPath(reference), access)
   const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`
   if (digest !== reference.digest) throw new Error(`${reference.registry} has sent a damaged manifest`)
