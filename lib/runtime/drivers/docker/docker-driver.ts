@@ -404,7 +404,7 @@ export class DockerDriver {
     if (found === undefined) return unused === undefined ? await this.#createConnected(task, made, signal) : undefined
     Object.assign(made, this.retained.sourceOf(task), { id: found.Id })
     if (unused !== undefined) await this.#remove(unused, task.id)
-    made.files &&= await this.#files.moveInto(task.id, made.files, found)
+    made.files &&= await this.#files.moveInto(task, made.files, found)
     made.plan = { ...plan, ...(await this.#networks.joinExisting(task, await this.#watch.lastInfo(), found)) }
     await reconnectNetworks(this.#engine, found, made.plan.networks)
     await createFolders(this.#engine, found, plan, task.id, signal)

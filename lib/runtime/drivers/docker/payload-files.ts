@@ -14,16 +14,30 @@ import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
 import { makePrivate, restoreAfterLogout } from '../process/private-dir.js'
 import { isTmpfs } from '../process/task-files.js'
-import { hasOnlyInternalNetworks, type ResolvConf, resolvConfPath } from './network/resolv-conf.js'
 
 /** Where Docker puts a relative target. */
 const bases = { secrets: '/run/secrets', configs: '/' } as const
 const digestChars = 16
 
+export const payloadKinds = ['secrets', 'configs'] as const
+
+export interface ContainerFile {
+  /** Its name in the task's directory. */
+  readonly name: string
+  readonly data: Uint8Array | string
+  /** Where the container mounts it, if at all. */
+  readonly path?: string
+  readonly access?: Omit<PayloadRef, 'id'>
+}
+
 export interface WrittenFiles {
   readonly dir?: string
   readonly files: readonly string[]
   readonly mounts: readonly Dockerode.MountSettings[]
+}
+
+export function payloadPath(kind: keyof typeof bases, target: string): string {
+  return posix.resolve(bases[kind], target)
 }
 
 export class PayloadFiles {
@@ -45,38 +59,30 @@ export class PayloadFiles {
   }
 
   /** Writes the task's files. Returns their mounts, and their directory if there are any. */
-  async write(task: Assigned, resolvConf?: ResolvConf): Promise<WrittenFiles> {
-    if (task.secrets.size + task.configs.size === 0 && resolvConf === undefined) return { files: [], mounts: [] }
+  async write(task: Assigned, other?: ContainerFile): Promise<WrittenFiles> {
+    const all = [...payloadFilesOf(task), ...(other === undefined ? [] : [other])]
+    if (all.length === 0) return { files: [], mounts: [] }
     if (task.secrets.size > 0 && !isTmpfs(this.#root))
       throw new Error(`secrets are never written to disk, and ${this.#tmpfsDir} is not a writable tmpfs; mount one there`)
     const dir = await this.scratch(task.id)
     const mounts: Dockerode.MountSettings[] = []
-    for (const kind of ['secrets', 'configs'] as const) {
-      for (const [target, data] of task[kind]) {
-        const file = join(dir, String(mounts.length))
-        await writeFile(file, data, { mode: 0o600 })
-        await setAccess(file, task.spec[kind].find((ref) => ref.target === target) ?? { target })
-        mounts.push({ Type: 'bind', Source: file, Target: posix.resolve(bases[kind], target), ReadOnly: true })
-      }
+    for (const { name, data, path, access = { target: name } } of all) {
+      const file = join(dir, name)
+      await writeFile(file, data, { mode: 0o600 })
+      await setAccess(file, access)
+      if (path !== undefined) mounts.push({ Type: 'bind', Source: file, Target: path, ReadOnly: true })
     }
-    const files = mounts.map(({ Source }) => Source)
-    if (resolvConf !== undefined) {
-      const file = join(dir, basename(resolvConfPath))
-      await writeFile(file, resolvConf.text)
-      await chmod(file, 0o444)
-      files.push(file)
-      if (resolvConf.isMounted) mounts.push({ Type: 'bind', Source: file, Target: resolvConfPath, ReadOnly: true })
-    }
+    const files = all.map(({ name }) => join(dir, name))
     return this.#watchFiles(dir, files, mounts)
   }
 
   /** Moves a task's files to the paths that an existing container mounts. */
-  moveInto(task: string, written: WrittenFiles, container: Dockerode.ContainerInspectInfo): Promise<WrittenFiles> {
+  moveInto(task: Assigned, written: WrittenFiles, container: Dockerode.ContainerInspectInfo): Promise<WrittenFiles> {
     return this.#serially(async () => {
       if (written.dir === undefined) return written
-      const dir = this.adopt(task, container)
-      // The container has no secret or config, and keeps the engine's resolv.conf.
-      if (dir === undefined && written.files.every((file) => basename(file) === basename(resolvConfPath))) return written
+      const dir = this.adopt(task.id, container)
+      // A container can do without its other files.
+      if (dir === undefined && payloadFilesOf(task).length === 0) return written
       if (dir === undefined) throw new Error(`its secrets and configs were mounted from another directory than ${this.#root}`)
       if (dir === written.dir) return written
       this.#unwatch(dir)
@@ -117,8 +123,7 @@ export class PayloadFiles {
     return await mkdtemp(join(this.#root, this.#prefix + digest(task)))
   }
 
-  async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
-    if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0 && !hasOnlyInternalNetworks(spec)) return
+  async remove({ id }: Assigned): Promise<void> {
     await this.#serially(async () => this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id))))
     for (const [dir, task] of this.#currentOwners) if (task === digest(id)) this.#currentOwners.delete(dir)
   }
@@ -159,6 +164,14 @@ export class PayloadFiles {
       if (owner === process.getuid?.()) await rm(dir, { recursive: true, force: true })
     }
   }
+}
+
+function payloadFilesOf(task: Assigned): readonly ContainerFile[] {
+  const payloads = payloadKinds.flatMap((kind) => Array.from(task[kind], ([target, data]) => ({ kind, target, data })))
+  return payloads.map(({ kind, target, data }, at) => {
+    const access = task.spec[kind].find((ref) => ref.target === target) ?? { target }
+    return { name: String(at), data, path: payloadPath(kind, target), access }
+  })
 }
 
 /** On macOS the engine runs in a virtual machine, and Colima shares only the home directory with it. */

@@ -4,27 +4,31 @@
  * forwards again (moby#47822). Distributions have added the fix to older versions, whose numbers do not show it.
  */
 import { existsSync } from 'node:fs'
+import { posix } from 'node:path'
 import { compareVersions } from '../../../../base/version.js'
 import type { Assigned } from '../../driver.js'
 import type { NetworkUser } from '../create-body.js'
 import type { EngineInfo } from '../engine-watch.js'
+import { type ContainerFile, payloadKinds, payloadPath } from '../payload-files.js'
 
-export const resolvConfPath = '/etc/resolv.conf'
+const resolvConfPath = '/etc/resolv.conf'
 const embeddedResolver = '127.0.0.11'
 const forwardsFrom = '26.1.3'
-
-export interface ResolvConf {
-  readonly text: string
-  /** Whether a new container mounts the file. A reused container may mount it anyway, because an older engine has created it. */
-  readonly isMounted: boolean
-}
 
 export function hasOnlyInternalNetworks({ networks }: NetworkUser['spec']): boolean {
   return networks.length > 0 && networks.every(({ engine }) => engine?.internal === true)
 }
 
-/** Undefined for a task with any other network. @param nodeServer Undefined if the node serves no names. */
-export function planResolvConf(spec: Assigned['spec'], nodeServer: string | undefined, info: EngineInfo): ResolvConf | undefined {
+/**
+ * Undefined for a task with any other network. The file has no target if a new container does not need it. It is written anyway,
+ * because a reused container mounts it if an older engine has created that container.
+ * @param nodeServer Undefined if the node serves no names.
+ */
+export function planResolvConf(
+  spec: Assigned['spec'],
+  nodeServer: string | undefined,
+  info: EngineInfo,
+): ContainerFile | undefined {
   if (!hasOnlyInternalNetworks(spec)) return undefined
   const { search = [], options = [] } = spec.container?.dns ?? {}
   const lines = [
@@ -34,11 +38,10 @@ export function planResolvConf(spec: Assigned['spec'], nodeServer: string | unde
     // A service's name must win over the search domains.
     `options ${[...options, 'ndots:0'].join(' ')}`,
   ]
-  const hasOwn = [...(spec.mounts ?? []), ...spec.configs, ...spec.secrets].some(({ target }) =>
-    `/${target}`.endsWith(resolvConfPath),
-  )
+  const payloads = payloadKinds.flatMap((kind) => spec[kind].map(({ target }) => payloadPath(kind, target)))
+  const hasOwn = [...payloads, ...(spec.mounts ?? []).map(({ target }) => posix.resolve('/', target))].includes(resolvConfPath)
   const isMounted = nodeServer !== undefined && !hasOwn && mayDropQueries(info) && canMountOwnFiles(info)
-  return { text: `${lines.join('\n')}\n`, isMounted }
+  return { name: 'resolv.conf', data: `${lines.join('\n')}\n`, ...(isMounted && { path: resolvConfPath }) }
 }
 
 function mayDropQueries({ ServerVersion }: EngineInfo): boolean {
