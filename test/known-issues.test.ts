@@ -20,7 +20,7 @@ t.test('each known issue has a severity and a workaround', async (t) => {
 
 t.test('each known issue is listed under its severity', async (t) => {
   for (const section of page.split(/^## /m).slice(1)) {
-    const severity = headingOf(section)?.toLowerCase()
+    const severity = String(headingOf(section)).toLowerCase()
     const misplaced = entriesOf(section).filter((entry) => !entry.includes(`**Severity:** ${severity}\n`))
     t.strictSame(misplaced.map(headingOf), [], severity)
   }
