@@ -182,6 +182,7 @@ const impure = [
   'runtime/ingress/heap-flags',
   'scripts/',
   'base/storage/storage',
+  'base/storage/write-queue',
   'support/',
   'toolchains/',
   'tutorials/',

@@ -11,7 +11,7 @@
  * The files in this folder connect these sides. `start-proxy` starts the program `skein-proxy`, which must be next to it.
  * `find-proxies` reconnects to the proxies of an earlier peer.
  *
- * May import: base, model, wire, discovery, contract, drivers, agent, overlay/transport. Must never know: the store, Raft, who leads.
+ * May import: base, storage, model, wire, discovery, contract, drivers, agent, overlay/transport. Must never know: the store, Raft, who leads.
  * @module
  */
 export { persistentProxiesOf } from './find-proxies.js'
