@@ -23,8 +23,8 @@ const errorsMin = 3
 const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
 /** After this long without a request, earlier errors no longer reflect the current state. */
 const idleMs = 60_000
-/** Errors count for up to 20 s, and their reports come late. If no request succeeds, only that delay is allowed for. */
-const lingerMs = { whileServing: 45_000, whileFailing: 15_000 } as const
+/** Errors count for up to 20 s, and their reports come late. */
+const lingerMs = 45_000
 
 /** @param nodeProblems The nodes that have a problem, by id. */
 export function errorRateProblem(
@@ -60,7 +60,8 @@ export function errorRateProblem(
     causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId), ...undialled.sort().map((node) => `dial/${node}`)],
     asEffect: `${qualifiedName(service, spec.name)} failed ${numbers}`,
     isLive: true,
-    lingerMs: Math.round(context.lastRequestsOf(id)?.servedSince ?? 0) > 0 ? lingerMs.whileServing : lingerMs.whileFailing,
+    // Until requests succeed again, nothing shows that the repair has helped.
+    ...(Math.round(context.lastRequestsOf(id)?.servedSince ?? 0) > 0 && { lingerMs }),
     ...(agoMs >= idleMs && { unknown: `no request has come for ${formatRoundedDuration(agoMs)}; send a few to find out` }),
   }
 }

@@ -411,7 +411,7 @@ t.test("the errors that a node's problem has caused are not listed by themselves
   const last = { failed: 50, served: 0, isMixed: false, atMs: 0 }
   for (const [servedSince, listedAfterSeconds] of [
     [20, 45],
-    [0, 15],
+    [0, 5],
   ] as const) {
     const [sim, open] = [web('v1', withRoute).run(10_000), new OpenProblems(features.endings)]
     const idsWith = (writeAgeMs: number) => {
@@ -421,6 +421,6 @@ t.test("the errors that a node's problem has caused are not listed by themselves
     }
     t.same(idsWith(20_000), ['node', 'node', 'node'], 'the stalled disks explain the errors')
     for (let seconds = 5; seconds < listedAfterSeconds; seconds += 5) t.same(idsWith(0), [], `${seconds} s after the repair`)
-    t.same(idsWith(0), ['route'], 'errors that go on are listed, and sooner if no request succeeds')
+    t.same(idsWith(0), ['route'], 'errors that go on are listed, and at once if no request succeeds')
   }
 })
