@@ -9,7 +9,6 @@ import { type WriteQueue, writeQueueOf } from './write-queue.js'
 type Path = string | Buffer
 type Write = (...args: unknown[]) => Promise<unknown>
 
-export const appendFile = queued('appendFile')
 export const chmod = queued('chmod')
 export const chown = queued('chown')
 export const mkdir = queued('mkdir')
@@ -17,6 +16,10 @@ export const mkdtemp = queued('mkdtemp')
 export const rmdir = queued('rmdir')
 export const unlink = queued('unlink')
 export const writeFile = queued('writeFile')
+
+export function appendToLog(path: string, data: Uint8Array, mode: number): Promise<void> {
+  return writeQueueOf(path).runLog(() => fs.appendFile(path, data, { mode }))
+}
 
 export function symlink(target: Path, path: Path): Promise<void> {
   return writeQueueOf(path).run(() => fs.symlink(target, path))
@@ -38,13 +41,21 @@ export async function rm(path: string, options: RmOptions = {}): Promise<void> {
   await queue.run(() => fs.rm(path, options))
 }
 
-/** Opens a file whose methods that write are queued too. So is `close`, which writes on a network file system. */
-export async function openForWriting(path: Path, flags: string | number, mode: number): Promise<FileHandle> {
+/**
+ * Opens a file whose methods that write are queued too. So is `close`, which writes on a network file system.
+ * @param isLog Other writes can overtake those of `write`. So can `close`, so await them first.
+ */
+export async function openForWriting(
+  path: Path,
+  flags: string | number,
+  mode: number,
+  { isLog = false } = {},
+): Promise<FileHandle> {
   const queue = writeQueueOf(path)
   const handle = await queue.run(() => fs.open(path, flags, mode))
   for (const name of ['appendFile', 'chmod', 'close', 'datasync', 'sync', 'truncate', 'write', 'writeFile'] as const) {
     const write = (handle[name] as Write).bind(handle)
-    const run = name === 'sync' || name === 'datasync' ? 'runLong' : 'run'
+    const run = name === 'sync' || name === 'datasync' ? 'runLong' : isLog && name === 'write' ? 'runLog' : 'run'
     Object.assign(handle, { [name]: (...args: unknown[]) => queue[run](() => write(...args)) })
   }
   return handle

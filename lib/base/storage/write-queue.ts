@@ -11,6 +11,7 @@ import { deviceOf } from './mounts.js'
 export class WriteQueue {
   readonly #threads = new Semaphore(2)
   readonly #longWrites = new Semaphore(1)
+  readonly #logWrites = new Semaphore(2)
   readonly #running = new Set<unknown>()
 
   /** Identifies the oldest write in progress, other than a long one. Undefined while there is none. */
@@ -34,6 +35,14 @@ export class WriteQueue {
   /** For a write that can take many seconds on a healthy disk, such as the sync of a large file. Others can overtake it. */
   runLong<T>(write: () => Promise<T>): Promise<T> {
     return this.#longWrites.pass(() => this.#threads.pass(write))
+  }
+
+  /**
+   * For the output of tasks. Others can overtake it. Each write takes at least one turn of the event loop, so in a busy app a task's
+   * start would otherwise wait for seconds at each step, behind a write of every other task.
+   */
+  runLog<T>(write: () => Promise<T>): Promise<T> {
+    return this.#logWrites.pass(() => this.run(write))
   }
 }
 

@@ -135,7 +135,7 @@ export class FileSegment implements LogSegment {
 
   /** Opens the file once. A failed open is retried with the next record. */
   #open(): Promise<FileHandle> {
-    this.#handle ??= openForWriting(this.#file, 'w', privateMode).catch((error: unknown) => {
+    this.#handle ??= openForWriting(this.#file, 'w', privateMode, { isLog: true }).catch((error: unknown) => {
       this.#handle = undefined
       throw error
     })

@@ -5,8 +5,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { deviceIn } from '../../../lib/base/storage/mounts.js'
-import { openForWriting, rm, writeFile } from '../../../lib/base/storage/queued-files.js'
+import { appendToLog, openForWriting, rm, writeFile } from '../../../lib/base/storage/queued-files.js'
 import { openWriteQueue, WriteQueue } from '../../../lib/base/storage/write-queue.js'
+import { FileSegment } from '../../../lib/runtime/drivers/log-segment.js'
 
 t.test('writes wait behind two that hang, and those of another data directory do not', async (t) => {
   const root = t.testdir({ hung: {}, 'hung-not': {} })
@@ -29,6 +30,23 @@ t.test('long writes neither hold up the others nor count as a stall', async (t) 
   t.equal(queue.currentWrite, undefined)
   t.not(await queue.run(async () => queue.currentWrite), undefined)
   ended.resolve()
+})
+
+t.test('a write to the database does not wait behind the logs of all tasks', async (t) => {
+  const root = t.testdir()
+  const directory = await openWriteQueue(root)
+  t.teardown(directory.close)
+  const line = Buffer.from('line\n')
+  const logs = Array.from({ length: 50 }, (_, task) => new FileSegment(`${root}/${task}.log`))
+  await Promise.all(logs.map((log) => log.append(line)))
+  let written = 0
+  const logWrites = logs.flatMap((log) => [log.append(line), appendToLog(`${root}/retained`, line, 0o600)])
+  for (const each of logWrites) void each.then(() => written++)
+  await nextTurn()
+  const earlier = written
+  const waitedFor = await directory.queue.run(async () => written - earlier)
+  await Promise.all([...logWrites, ...logs.map((log) => log.seal())])
+  t.ok(waitedFor <= 4, `it has waited for ${waitedFor} log writes`)
 })
 
 t.test('rm deletes a tree without following its links, and reports what Node reports', async (t) => {

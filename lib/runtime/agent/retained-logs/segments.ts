@@ -4,7 +4,7 @@
  */
 import { readdir, readFile, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { appendFile, mkdir, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
+import { appendToLog, mkdir, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
 import { parseTaskId } from '../../../model/tasks/task.js'
 import { MemorySegment } from '../../drivers/log-segment.js'
 
@@ -92,7 +92,7 @@ export function segmentsOnDisk(dir: string): SegmentStore {
       // Other users must not read task output.
       if (segment.sizeBytes === 0) await mkdir(join(dir, segment.service), { recursive: true, mode: 0o700 })
       if (segment.sizeBytes === 0 && segment.namespaceId !== undefined) await writeFile(ownerFileOf(segment), '')
-      await appendFile(fileOf(segment), records, { mode: 0o600 })
+      await appendToLog(fileOf(segment), records, 0o600)
     },
     read: (segment) => readFile(fileOf(segment)).catch(() => new Uint8Array(0)),
     async remove(segment) {
