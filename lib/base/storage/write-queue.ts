@@ -59,8 +59,10 @@ const queuesByDevice = new Map<string | undefined, WriteQueue>()
 /** The queue of the data directory that holds the path or shares its disk, or else the queue of that disk. */
 export function writeQueueOf(path: string | Buffer): WriteQueue {
   const absolute = resolve(String(path))
-  for (const { prefix, queue } of directories) if (`${absolute}${sep}`.startsWith(prefix)) return queue
   const device = deviceOf(absolute)
+  // A file system that is mounted inside the directory, such as a backup target, can hang by itself.
+  for (const { prefix, queue } of directories)
+    if (`${absolute}${sep}`.startsWith(prefix) && deviceOf(prefix) === device) return queue
   for (const each of directories) if (device !== undefined && each.device === device) return each.queue
   const queue = queuesByDevice.get(device) ?? new WriteQueue()
   queuesByDevice.set(device, queue)

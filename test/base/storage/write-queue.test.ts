@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { deviceIn } from '../../../lib/base/storage/mounts.js'
+import { deviceIn, parseMounts } from '../../../lib/base/storage/mounts.js'
 import { appendToLog, openForWriting, rm, writeFile } from '../../../lib/base/storage/queued-files.js'
-import { openWriteQueue, WriteQueue } from '../../../lib/base/storage/write-queue.js'
+import { openWriteQueue, WriteQueue, writeQueueOf } from '../../../lib/base/storage/write-queue.js'
 import { FileSegment } from '../../../lib/runtime/drivers/log-segment.js'
 
 t.test('writes wait behind two that hang, and those of another data directory do not', async (t) => {
@@ -58,10 +58,17 @@ t.test('rm deletes a tree without following its links, and reports what Node rep
   await t.resolves(rm(join(root, 'tree'), { recursive: true, force: true }))
 })
 
+t.test('a mount inside a data directory has its own queue', { skip: process.platform !== 'linux' }, async (t) => {
+  const directory = await openWriteQueue('/dev')
+  t.teardown(directory.close)
+  t.equal(writeQueueOf('/dev/db'), directory.queue)
+  t.not(writeQueueOf('/dev/shm/backups'), directory.queue)
+})
+
 t.test('a path belongs to the innermost and latest mount', async (t) => {
   const mounts = ['8:1 / /', '0:40 / /mnt/nfs', '8:2 / /mnt/my\\040disk', '0:41 / /mnt/nfs']
   const table = mounts.map((mount, at) => `${at} 1 ${mount} rw - ext4 source rw\n`).join('')
   const devices = { '/tmp/x': '8:1', '/mnt/nfs': '0:41', '/mnt/nfs/x': '0:41', '/mnt/nfs2': '8:1', '/mnt/my disk/x': '8:2' }
-  for (const [path, device] of Object.entries(devices)) t.equal(deviceIn(table, path), device, path)
-  t.equal(deviceIn('', '/tmp'), undefined)
+  for (const [path, device] of Object.entries(devices)) t.equal(deviceIn(parseMounts(table), path), device, path)
+  t.equal(deviceIn(parseMounts(''), '/tmp'), undefined)
 })
