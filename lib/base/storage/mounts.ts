@@ -12,7 +12,7 @@ interface Mount {
 
 let table: { readonly mounts: readonly Mount[]; readonly readAtMs: number } | undefined
 
-/** The device number of an absolute path, without following its symbolic links. Undefined outside Linux. */
+/** Identifies the device of an absolute path, without following its symbolic links. Undefined if it is unknown. */
 export function deviceOf(path: string): string | undefined {
   const nowMs = performance.now()
   if (table === undefined || nowMs - table.readAtMs > tableAgeMsMax)
@@ -34,7 +34,8 @@ export function deviceIn(mounts: readonly Mount[], path: string): string | undef
   let found: Mount | undefined
   for (const mount of mounts)
     if (inside.startsWith(mount.prefix) && mount.prefix.length >= (found?.prefix.length ?? 0)) found = mount
-  return found?.device
+  // macOS has no mount table to read, and mounts its external disks and network shares in this directory.
+  return found?.device ?? /^\/Volumes\/[^/]+/.exec(path)?.[0]
 }
 
 function readMountInfo(): string {

@@ -72,3 +72,8 @@ t.test('a path belongs to the innermost and latest mount', async (t) => {
   for (const [path, device] of Object.entries(devices)) t.equal(deviceIn(parseMounts(table), path), device, path)
   t.equal(deviceIn(parseMounts(''), '/tmp'), undefined)
 })
+
+t.test('without a mount table, each volume of macOS counts as a disk', async (t) => {
+  t.equal(deviceIn([], '/Volumes/nas/backups/one'), deviceIn([], '/Volumes/nas'))
+  for (const other of ['/Volumes/usb/one', '/Users/me/.cache']) t.not(deviceIn([], '/Volumes/nas/one'), deviceIn([], other))
+})
