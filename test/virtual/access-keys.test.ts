@@ -225,3 +225,12 @@ t.test("a namespace's key checks the health of that namespace", async (t) => {
   t.match(await monitor.doctor({ health: true }), { safe: false })
   await t.rejects(monitor.doctor(), { code: 'ERR_SKEIN_FORBIDDEN' }, 'only the admin learns whether a peer may stop')
 })
+
+t.test("a namespace's health check fails if the quorum is lost while it runs", async (t) => {
+  const { client, managers } = await startCluster(t)
+  const monitor = await connect((await client.access.create({ name: 'monitor', role: 'viewer' })).key)
+  t.teardown(() => monitor.stop())
+  const survivor = managers.find(({ peer }) => !peer.leading)
+  for (const manager of managers) if (manager !== survivor) await manager.stop()
+  t.match(await monitor.doctor({ health: true }), { safe: false })
+})

@@ -66,8 +66,10 @@ async function findAll(
   // A namespace's key may not ask about the hosts or the certificate authority.
   const limited = health ? await list.catch(() => undefined) : undefined
   if (limited?.limitedTo !== undefined) {
-    const findings = withOutages(await findServices(everywhere, Promise.resolve(limited.items), call), limited.items)
-    return [...findLostQuorum(limited), ...findings, ...findScope(limited)]
+    const services = await findServices(everywhere, Promise.resolve(limited.items), call)
+    // Ask again, because those reads may have waited for a leader in vain, and the first list may predate its loss.
+    const latest = await everywhere.problems(call)
+    return [...findLostQuorum(latest), ...withOutages(services, latest.items), ...findScope(limited)]
   }
   const listed = health ? problemsForHealth(list) : problemsIfKnown(list)
   // Run the calls concurrently: without a leader, each of them waits for an election.
