@@ -1,7 +1,9 @@
-import { open } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
+import { openWriteQueue, writeQueueOf } from '../../base/storage/write-queue.js'
 import { DiskWatch } from '../../runtime/agent/stored/disk-watch.js'
+import type { SyncTimes } from '../host/health-meter.js'
 import { DirGuard } from './dir-guard.js'
 import { ignoreInGit } from './git-ignore.js'
 import { afterPredecessor, type PredecessorDeps, setStopping } from './predecessor.js'
@@ -14,6 +16,8 @@ export class OwnDirectory {
   readonly storage: Storage
   readonly disk = new DiskWatch()
   readonly #guard: DirGuard | undefined
+  readonly #testSyncSeconds = { count: 0, sum: 0 }
+  #closeWriteQueue: (() => void) | undefined
   #stopDiskWatch: (() => void) | undefined
   #announced: Promise<void> | undefined
 
@@ -37,7 +41,9 @@ export class OwnDirectory {
     const guard = await DirGuard.open(path)
     guard?.watch(deps.clock, lost)
     const directory = new OwnDirectory(dir, storage, guard)
-    directory.disk.follow(() => storage.currentWrite)
+    const writes = await openWriteQueue(path)
+    directory.#closeWriteQueue = writes.close
+    directory.disk.follow(() => writes.queue.currentWrite)
     return directory
   }
 
@@ -49,8 +55,22 @@ export class OwnDirectory {
     const { dir } = this
     if (dir === undefined) return
     this.disk.follow(() => log()?.writingSinceMs)
+    const sync = async (handle: FileHandle): Promise<void> => {
+      if (log() === undefined) return
+      const startedMs = clock.now()
+      await handle.sync()
+      this.#testSyncSeconds.count++
+      this.#testSyncSeconds.sum += (clock.now() - startedMs) / 1_000
+    }
+    const testWrite = () => writeQueueOf(dir.db).run(() => touch(dir.db, sync))
     // Errors are ignored: a write that fails has not stalled.
-    this.#stopDiskWatch = this.disk.start(clock, () => touch(dir.db, { sync: log() !== undefined }).catch(() => {}))
+    this.#stopDiskWatch = this.disk.start(clock, () => testWrite().catch(() => {}))
+  }
+
+  /** Adds the syncs of the test writes to those of the log. They are the only measure of an idle manager's disk. */
+  withTestSyncs(ofLog: SyncTimes | undefined): SyncTimes | undefined {
+    const { count, sum } = this.#testSyncSeconds
+    return ofLog && { count: ofLog.count + count, sum: ofLog.sum + sum }
   }
 
   /**
@@ -72,17 +92,17 @@ export class OwnDirectory {
     if (dir !== undefined) await this.#announced?.then(() => setStopping(dir, false))
     this.#announced = undefined
     await this.#guard?.close()
-    await this.storage.close()
+    await this.storage.close().finally(this.#closeWriteQueue)
   }
 }
 
 /** A write that needs no free space and leaves no file. */
-async function touch(path: string, { sync }: { readonly sync: boolean }): Promise<void> {
+async function touch(path: string, sync: (handle: FileHandle) => Promise<void>): Promise<void> {
   const handle = await open(path, 'r')
   try {
     const { atime, mtime } = await handle.stat()
     await handle.utimes(atime, mtime)
-    if (sync) await handle.sync()
+    await sync(handle)
   } finally {
     await handle.close()
   }

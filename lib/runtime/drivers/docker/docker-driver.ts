@@ -5,11 +5,11 @@
  * the same slot (replica).
  */
 
-import { mkdir, rm } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../base/async/abort.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
+import { mkdir, rm } from '../../../base/storage/queued-files.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
@@ -404,7 +404,7 @@ export class DockerDriver {
     if (found === undefined) return unused === undefined ? await this.#createConnected(task, made, signal) : undefined
     Object.assign(made, this.retained.sourceOf(task), { id: found.Id })
     if (unused !== undefined) await this.#remove(unused, task.id)
-    made.files &&= await this.#files.moveInto(task.id, made.files, found)
+    made.files &&= await this.#files.moveInto(task, made.files, found)
     made.plan = { ...plan, ...(await this.#networks.joinExisting(task, await this.#watch.lastInfo(), found)) }
     await reconnectNetworks(this.#engine, found, made.plan.networks)
     await createFolders(this.#engine, found, plan, task.id, signal)
