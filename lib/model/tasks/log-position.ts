@@ -24,7 +24,10 @@ interface LineOrigin {
 export class LogPosition<Request extends { readonly tail?: number; readonly sinceMs?: number }> {
   readonly #request: Request
   readonly #reached = new Map<string, StreamPosition>()
+  /** With a `tail`, the time of each task's first line. The oldest entry comes first. */
+  readonly #firstMs = new Map<string, number>()
   #newestMs: number | undefined
+  #isResumed = false
 
   constructor(request: Request) {
     this.#request = request
@@ -33,6 +36,7 @@ export class LogPosition<Request extends { readonly tail?: number; readonly sinc
   /** The request that starts or resumes the stream. */
   request(): Request {
     if (this.#newestMs === undefined) return this.#request
+    this.#isResumed = true
     for (const each of this.#reached.values()) each.repeats = each.count
     // `tail` applies only to the first request.
     const { tail: _, ...request } = this.#request
@@ -44,6 +48,7 @@ export class LogPosition<Request extends { readonly tail?: number; readonly sinc
     const atMs = at.getTime()
     const key = `${task} ${node} ${stream}`
     const reached = this.#reached.get(key)
+    if (reached === undefined && this.#isBeforeTail(task, atMs)) return false
     if (reached?.repeats !== undefined) {
       if (atMs < reached.atMs) return false
       if (atMs === reached.atMs && reached.repeats-- > 0) return false
@@ -51,5 +56,14 @@ export class LogPosition<Request extends { readonly tail?: number; readonly sinc
     this.#newestMs = Math.max(this.#newestMs ?? atMs, atMs)
     this.#reached.set(key, { atMs, count: reached?.atMs === atMs ? reached.count + 1 : 1, repeats: undefined })
     return true
+  }
+
+  /** A resumed request has no `tail`, so it also brings the older lines of streams and tasks that the tail has left out. */
+  #isBeforeTail(task: string, atMs: number): boolean {
+    if (this.#request.tail === undefined) return false
+    const [firstOfAllMs = 0] = this.#firstMs.values()
+    if (this.#isResumed) return atMs <= (this.#firstMs.get(task) ?? firstOfAllMs)
+    if (!this.#firstMs.has(task)) this.#firstMs.set(task, atMs)
+    return false
   }
 }

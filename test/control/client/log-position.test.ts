@@ -59,3 +59,17 @@ t.test('the next manager is asked for lines from shortly before the last one, wi
   t.same(position.request(), { service: 'web', follow: true, sinceMs: 70_000 })
   t.end()
 })
+
+t.test('the lines that a tail has left out do not appear after a restart', (t) => {
+  const position = new LogPosition(request)
+  const shown = [line('a', 50_000, 'last of a'), line('b', 52_000, 'last of b')]
+  const leftOut = [line('c', 49_000, 'an earlier task'), line('a', 49_500, 'a', 'stderr'), line('b', 51_000, 'b', 'stderr')]
+  const missed = [line('b', 53_000, 'new', 'stderr'), line('d', 54_000, 'a new task')]
+  for (const each of shown) position.isNew(each)
+  position.request()
+  t.strictSame(
+    [...leftOut, ...shown, ...missed].filter((each) => position.isNew(each)),
+    missed,
+  )
+  t.end()
+})

@@ -6,6 +6,7 @@
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import { levelFor, supports } from '../../../../model/capabilities.js'
 import { preDeployNameOf } from '../../../../model/spec/one-off.js'
+import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Visibility } from '../../../../model/tenants/namespace.js'
 import type { MethodParams } from '../../../../protocol/contract/control.js'
@@ -68,8 +69,9 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
 function scopeOf({ store }: ControlDeps, request: MethodParams<'logs'>, visibility: Visibility): LogScope {
   if (request.service !== undefined) {
-    const { id, createdAtMs } = findService(namespaceView(store.view(), visibility), request.service)
-    return { service: id, createdAtMs, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
+    const { id, createdAtMs, spec } = findService(namespaceView(store.view(), visibility), request.service)
+    const tailsReplicas = modeOfService(spec) === 'compose'
+    return { service: id, createdAtMs, kept: {}, tailsReplicas, tasks: () => [...store.view().tasksOfService(id)] }
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
@@ -80,6 +82,7 @@ function scopeOf({ store }: ControlDeps, request: MethodParams<'logs'>, visibili
     service,
     createdAtMs: isAttempt ? createdAtMs : store.view().service(service)?.createdAtMs,
     kept: isAttempt ? { slot, generation } : { slot },
+    tailsReplicas: modeOfService(store.view().service(service)?.spec ?? {}) === 'compose',
     tasks: () =>
       [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot)),
   }

@@ -30,6 +30,8 @@ export interface LogScope {
   readonly kept: LogRequest['kept'] & object
   /** When the service or task was created. Log deletions before that time cannot affect it. */
   readonly createdAtMs?: number | undefined
+  /** `tail` counts over all tasks of a replica. In Compose mode they share one container, and Docker counts per container. */
+  readonly tailsReplicas?: boolean
   /** The tasks in the scope that the cluster lists now. */
   tasks(): readonly Task[]
 }
@@ -135,8 +137,11 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
     }),
   )
   const [ofAll, ofListed] = [together.result(), apart.result()]
-  const tails = tailOfEach(ofListed.lines, request.tail)
-  const lines = [...ofAll.lines, ...tails].sort(byTime)
+  const found = [...ofAll.lines, ...ofListed.lines]
+  const lines =
+    scope.tailsReplicas && !searches
+      ? tailOfEach(found.sort(byTime), request.tail, (task) => parseTaskId(task)?.slot)
+      : [...ofAll.lines, ...tailOfEach(ofListed.lines, request.tail, (task) => task)].sort(byTime)
   const reportsCoverage = request.coverage || searches || request.sinceMs !== undefined || request.streams !== undefined
   const notices = [...nodeNotices(responses, reportsCoverage ? 'name-nodes' : 'cuts-only')]
   const isCut = ofAll.isCut || ofListed.isCut || responses.some(({ cut }) => cut === 'full')
@@ -144,17 +149,18 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
   const isFull = request.head === undefined && (isCut || lines.length >= (request.tail ?? Infinity))
   const fromMs = isFull ? (lines[0]?.at.getTime() ?? Infinity) : Math.max(request.sinceMs ?? 1, scope.createdAtMs ?? 1)
   if (reportsCoverage) notices.push(...deletedNotice(responses, fromMs))
-  if (request.coverage && (ofAll.isTailed || tails.length < ofListed.lines.length)) notices.push(tailedLine(request))
+  if (request.coverage && (ofAll.isTailed || lines.length < found.length)) notices.push(tailedLine(request))
   if (isCut) notices.push(cutLine(request))
   return { lines, notices, responses }
 }
 
-function tailOfEach(lines: readonly LogLine[], tail: number | undefined): readonly LogLine[] {
-  if (tail === undefined) return lines
-  const counts = new Map<string, number>()
+function tailOfEach(lines: readonly LogLine[], tail: number | undefined, groupOf: (task: string) => unknown): LogLine[] {
+  if (tail === undefined) return [...lines]
+  const counts = new Map<unknown, number>()
   const isWanted = ({ task }: LogLine): boolean => {
-    const count = counts.get(task) ?? 0
-    counts.set(task, count + 1)
+    const group = groupOf(task)
+    const count = counts.get(group) ?? 0
+    counts.set(group, count + 1)
     return count < tail
   }
   return lines.toReversed().filter(isWanted).reverse()
