@@ -49,6 +49,8 @@ export class CliSession implements AsyncDisposable {
    * out.
    */
   submittedStack: string | undefined
+  /** Logs are printed during a wait. Its progress is then shown as lines, because a redrawn block would erase them. */
+  isPrintingLogs = false
   readonly deps: CliDeps
   readonly options: SessionFlags
   readonly output: Output

@@ -20,7 +20,9 @@ export function progressOptions(session: CliSession): LongCall<WaitEvent> & { re
   // have failed for good.
   const onProgress = (event: WaitEvent): void => {
     if (event.type === 'waiting')
-      view = output.options.quiet ? undefined : new (deps.stderr.isTTY ? BlockRenderer : LineRenderer)(session)
+      view = output.options.quiet
+        ? undefined
+        : new (deps.stderr.isTTY && !session.isPrintingLogs ? BlockRenderer : LineRenderer)(session)
     else if (event.type === 'progress') view?.show(event.name, event.progress)
     else if (event.type === 'waited') {
       view?.end()

@@ -20,24 +20,16 @@ export interface StackLogFlags {
 export function addStackLogOptions(command: Command): Command {
   return command
     .option('-f, --follow', 'follow log output until interrupted')
-    .option('-n, --tail <n>', 'show the last n lines of each task, or all', (text) => (text === 'all' ? text : count(text)))
+    .option('-n, --tail <n>', 'show the last n lines of each task (in Compose mode: replica), or all', (text) =>
+      text === 'all' ? text : count(text),
+    )
     .option('--since <when>', 'show logs since a relative time (10m) or timestamp (2026-01-31T12:00:00Z)')
     .option('-t, --timestamps', 'show timestamps')
     .option('--no-color', 'show no colors on a terminal')
     .option('--no-log-prefix', 'do not start each line with the name of its task')
 }
 
-/** Prints the logs until Ctrl-C, and then resolves with `exitCodes.interrupted`. @param services Empty for all. */
-export function followStackLogs(
-  session: CliSession,
-  stack: string,
-  services: readonly string[],
-  { since }: { readonly since?: Date | undefined } = {},
-): Promise<ExitCode> {
-  return printStackLogs(session, stack, services, { follow: true, ...(since && { since: since.toISOString() }) })
-}
-
-/** As in Compose, both streams go to stdout, so that `| grep` sees all lines. */
+/** @param services Empty for all. */
 export async function printStackLogs(
   session: CliSession,
   stack: string,
@@ -47,7 +39,17 @@ export async function printStackLogs(
   const options = { follow: flags.follow, tail: tail === 'all' ? undefined : tail, ...sinceOf(flags, session) }
   const { stacks } = await clusterForLogs(session)
   const lines = stacks.logs(stack, { ...options, signal: session.signal, ...(services.length > 0 && { services }) })
+  return await printStackLines(session, stack, lines, flags)
+}
+
+/** As in Compose, both streams go to stdout, so that `| grep` sees all lines. */
+export function printStackLines(
+  session: CliSession,
+  stack: string,
+  lines: AsyncIterable<StackLogLine>,
+  flags: Omit<StackLogFlags, 'tail'>,
+): Promise<ExitCode> {
   const nameOf = (task: string, { service, isPreDeploy }: StackLogLine): string =>
     `${keyOf(stack, service)}.${isPreDeploy ? 'pre-deploy' : (parseTaskId(task)?.slot ?? '')}`
-  return await printLogs(session, { ...flags, isMerged: true }, lines, nameOf)
+  return printLogs(session, { ...flags, isMerged: true }, lines, nameOf)
 }
