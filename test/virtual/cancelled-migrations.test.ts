@@ -32,7 +32,8 @@ for (const [kind, deploy, wait] of [
     await ended
     t.match(messages.splice(0), [/shop_migrate .* cancelled by a stop; to run it, deploy again/])
     takeEvents()
-    t.equal(await resultCodeOf(stacks.start('shop', { onWarning })), wait ? 'succeeds' : 'ERR_SKEIN_ROLLED_BACK')
+    t.equal(await resultCodeOf(stacks.start('shop', { onWarning })), 'succeeds')
+    t.equal((await services.get('shop_web')).running, 1, 'the start has waited for the earlier version')
     await pass(10_000)
     t.strictSame([takeEvents(), messages.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
     await stacks.deploy(shop(2))
@@ -42,13 +43,13 @@ for (const [kind, deploy, wait] of [
   })
 
 // A pre-deploy task is a command that must succeed before a service's new version starts. Each row is the update's failure
-// action, and the error expected from `stacks.start`. With undefined, that call is left out.
-for (const [failure_action, code] of [
-  ['rollback', 'ERR_SKEIN_ROLLED_BACK'],
-  ['pause', 'ERR_SKEIN_UPDATE_PAUSED'],
-  ['rollback', undefined],
+// action, and whether `stacks.start` comes before the next deploy.
+for (const [failure_action, next] of [
+  ['rollback', 'start'],
+  ['pause', 'start'],
+  ['rollback', 'deploy'],
 ] as const)
-  t.test(`a stop says that it cancels a pre-deploy task, and only a deploy repeats it: ${code ?? 'no start'}`, async (t) => {
+  t.test(`a stop says that it cancels a pre-deploy task, and only a deploy repeats it: ${failure_action}, ${next}`, async (t) => {
     const { client, takeEvents, log } = await startRecordingCluster(t)
     const { stacks } = client
     const deploy = { update_config: { failure_action } }
@@ -64,8 +65,9 @@ for (const [failure_action, code] of [
     await ended
     t.match(messages, [/shop_web .* the pre-deploy task was cancelled by a stop/])
     takeEvents()
-    if (code !== undefined) {
-      t.equal(await resultCodeOf(stacks.start('shop')), code)
+    if (next === 'start') {
+      t.equal(await resultCodeOf(stacks.start('shop')), 'succeeds')
+      t.equal((await client.services.get('shop_web')).running, 1)
       await pass(10_000)
       t.strictSame(takeEvents(), ['+v1'])
     }

@@ -3,7 +3,9 @@
  * that it depends on, and start in the reverse order.
  */
 
+import { pause } from '../../base/pause.js'
 import type { ClientDeps } from '../../control/client/calls.js'
+import { isHeldBack } from '../../control/client/follow/canary-wait.js'
 import { goalAfter, type ServiceChangeKind } from '../../control/client/follow/goals.js'
 import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
 import { followAll, throwMostSevere } from '../../control/client/waiting/goals.js'
@@ -22,8 +24,11 @@ import type { Service } from '../../protocol/contract/service-state.js'
 import type { StackServicesOptions, StackServicesResult } from '../../protocol/contract/stacks.js'
 import type { GoalOutcome, ServiceWaitEvent } from '../../protocol/contract/waiting.js'
 import { warnOfLocalCopies } from './local-copies.js'
+import { checkHostPortsOfStart } from './mode/host-ports.js'
 import { getStack, runsOf } from './read.js'
 import { requestOf } from './releases.js'
+
+const verdictPollMs = 200
 
 type Options = StackServicesOptions | undefined
 
@@ -59,6 +64,7 @@ export async function startStack(deps: ClientDeps, stack: string, o: Options): P
   const { all, chosen } = await read()
   const needed = new Set(chosen)
   for (const { spec } of needed) for (const other of all) if (dependenciesOf(spec).includes(other.name)) needed.add(other)
+  if (wait) await checkHostPortsOfStart(flow, stack, needed)
   await warnOfLocalCopies(flow, stack, [...needed])
   flow.throwIfOver()
   const [written, changed] = [[] as Service[], [] as string[]]
@@ -85,12 +91,17 @@ export async function startStack(deps: ClientDeps, stack: string, o: Options): P
   }
   // The outcome of a job that was never stopped is no concern of this call.
   const kindOf = ({ name, job }: Service) => (job === undefined || changed.includes(name) ? 'scale' : undefined)
-  return { stack, changed, services: wait ? await awaitServices(flow, written, kindOf) : written }
+  return {
+    stack,
+    changed,
+    services: wait ? await awaitServices(flow, await withServingVersions(flow, written), kindOf) : written,
+  }
 }
 
 export async function restartStack(deps: ClientDeps, stack: string, o: Options): Promise<StackServicesResult> {
   const { flow, wait, read, callFor } = begin(deps, 'stacks.restart', stack, o)
   const { all, chosen } = await read()
+  if (wait) await checkHostPortsOfStart(flow, stack, chosen)
   await warnOfLocalCopies(flow, stack, chosen)
   const isSkipped = ({ name, job }: Service): boolean =>
     !o?.services?.length && (job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, name)))
@@ -148,6 +159,25 @@ async function endOfTasks(flow: Workflow, { id, running, spec }: Service): Promi
  */
 function isCancelledMigration({ cancelled, spec }: Service): boolean {
   return cancelled === true && spec.preDeploy === undefined
+}
+
+/**
+ * An update that awaits a cancelled migration or pre-deploy task fails once its service starts, and the earlier version serves.
+ * Returns such services as they are after that, so that the start waits for the earlier version.
+ * @param written In start order.
+ */
+async function withServingVersions(flow: Workflow, written: readonly Service[]): Promise<readonly Service[]> {
+  const [blocked, services] = [new Set<string>(), [] as Service[]]
+  for (let service of written) {
+    if (service.cancelled || dependenciesOf(service.spec).some((name) => blocked.has(name))) blocked.add(service.name)
+    while (blocked.has(service.name) && service.rollout?.phase === 'updating' && !isHeldBack(service)) {
+      await pause(flow.clock, verdictPollMs, flow.call.signal)
+      flow.throwIfOver()
+      service = await flow.cluster.services.get(service.id, flow.call)
+    }
+    services.push(service)
+  }
+  return services
 }
 
 function inStartOrder(services: readonly Service[]): readonly Service[] {

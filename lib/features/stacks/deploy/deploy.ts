@@ -30,6 +30,7 @@ import { warnOfRebuiltImages } from '../images/moved-tags.js'
 import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
+import { checkHostPortsOfDeploy } from '../mode/host-ports.js'
 import { leaderRunsReleases, releasesOver, requireLevel } from '../releases.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
@@ -92,6 +93,12 @@ export async function deployLoaded(
   if (o.message !== undefined) await requireLevel(flow, 'releaseMessages', 'the message of a release')
   const first = await prepareDeploy(flow, inputStack, o)
   rejectChangedStack(first, ifVersion)
+  if (o.wait) {
+    const { unchanged, remove } = first.services
+    const stayStopped = unchanged.flatMap((each) => (each.stopped && !first.starts.includes(each) ? each.name : []))
+    const running = first.stack.services.filter(({ name }) => !stayStopped.includes(name))
+    await checkHostPortsOfDeploy(flow, running, remove)
+  }
   await emitDeployRemarks(flow, first)
   await suggestRouting(
     flow,
