@@ -154,9 +154,11 @@ export const capabilities = {
   lastCopies: { level: 9, description: "keeping each volume's newest backup on record" },
   stalledDisks: { level: 9, description: 'marking nodes whose disk hangs' },
   tokenTimes: { level: 9, description: 'the time of the last rotation of a join token' },
+  droppedVolumeChecks: { level: 9, description: "workers that keep an update from dropping a database's VOLUME" },
   submittedSpecs: { level: 10, description: 'judging a release by the specs that were submitted' },
   releaseMessages: { level: 10, description: 'the message of a release' },
   memberGroups: { level: 10, description: 'stopping the members of clustered software one at a time' },
+  conditionalRestarts: { level: 10, description: 'a restart with `ifVersion`' },
   routedMtus: { level: 10, description: 'deriving, probing and changing the MTU of a routed network' },
 } as const satisfies Record<string, CapabilityRow>
 
