@@ -283,6 +283,7 @@ export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWh
 export type { Canary, JobStatus, PastRun, Rollout, Scaling, Service } from './protocol/contract/service-state.js'
 export type {
   ReplaceOptions,
+  RestartOptions,
   SendOptions,
   SendProgress,
   ServiceLogOptions,

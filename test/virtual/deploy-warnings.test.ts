@@ -175,6 +175,34 @@ t.test('job run names the run that it interrupts, and --if-idle interrupts none'
   await eventually('the job starts over', async () => state.starts === 2)
 })
 
+t.test('of two simultaneous runs with --if-idle, the second joins the first', async (t) => {
+  const { peer, state, cli } = await setUp(t)
+  const { specVersion } = await peer.services.create(inlineSpec('report', { mode: { job: {}, schedule: { cron: '@yearly' } } }))
+  const printed = await Promise.all([1, 2].map(() => cli('job run report --detach --if-idle')))
+  t.match(printed.sort(), [/^$/, /continues; no new run was started/])
+  await pass(5_000)
+  t.strictSame([state.starts, (await peer.services.get('report')).specVersion], [1, specVersion + 1])
+})
+
+t.test('a deploy that ends at a manual canary names it in its error, and a paused one does not', async (t) => {
+  const { peer } = await setUp(t)
+  const deploy = { replicas: 2, update_config: { failure_action: 'pause', 'x-skein-canary': { promote: 'manual' } } }
+  const textOf = (command: string) => JSON.stringify({ services: { web: { 'x-skein-driver': 'inline', command, deploy } } })
+  await peer.stacks.deploy({ name: 'shop', text: textOf('serve 1') })
+  const waits = { code: 'ERR_SKEIN_UPDATE_PAUSED', detail: { canaryOf: 'shop_web' } }
+  await t.rejects(peer.stacks.deploy({ name: 'shop', text: textOf('serve 2') }), waits)
+  await t.rejects(peer.stacks.deploy({ name: 'shop', text: textOf('serve 2') }), waits, 'also if it is repeated')
+  await t.rejects(peer.stacks.follow('shop'), waits)
+  const errorOf = async (command: string) => {
+    const env = { SKEIN_CONNECT: await peer.invite('manager') }
+    const deps = fakeDeps({ cwd: t.testdir({ 'compose.yaml': textOf(command) }), env, clock, connect })
+    t.equal(await run(deps, 'stack deploy -c compose.yaml shop --format json'), 4)
+    return JSON.parse(deps.out()).error
+  }
+  t.equal((await errorOf('serve 3')).canaryOf, 'shop_web')
+  t.equal((await errorOf('crash')).canaryOf, undefined)
+})
+
 t.test('creating a namespace warns about the cloud metadata service, unless a flag blocks or allows it', async (t) => {
   const { peer, cli } = await setUp(t)
   t.match(await cli('namespace create a'), /warning: .*metadata service.*skein namespace update a --block-metadata/)

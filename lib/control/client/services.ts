@@ -139,7 +139,10 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
       ),
     scale: (ref, replicas, o) =>
       writeAndWait(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waitingCallOptions), 'scale'),
-    restart: (ref, o) => writeAndWait(o, () => call('services.restart', { ref: refOf(ref) }, o, waitingCallOptions), 'restart'),
+    restart(ref, o) {
+      const params = () => ({ ref: refOf(ref), ...(o?.ifVersion !== undefined && { ifVersion: o.ifVersion }) })
+      return writeAndWait(o, () => call('services.restart', params(), o, { own: ['wait', 'ifVersion'] }), 'restart')
+    },
     start: (ref, o) => writeAndWait(o, () => call('services.start', { ref: refOf(ref) }, o, waitingCallOptions), 'scale'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')

@@ -1,6 +1,6 @@
 /** Prints the error that ended a CLI command, as text and as JSON. */
 import { reasonsByCode } from '../../base/error-advice.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { visibleJson, visibleMessage } from '../../base/text/escape-controls.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { CliDeps } from './deps.js'
@@ -28,13 +28,21 @@ export function printFailure(deps: CliDeps, error: unknown, format: 'text' | 'js
 }
 
 interface JsonFailure {
-  readonly error: { readonly code: string; readonly reason?: string; readonly message: string }
+  readonly error: { readonly code: string; readonly reason?: string; readonly canaryOf?: string; readonly message: string }
 }
 
 export function jsonFailure(error: unknown): JsonFailure {
   const hasReasons = error instanceof SkeinError && error.code in reasonsByCode
   const reason = hasReasons ? (error.detail as { readonly reason?: string } | undefined)?.reason : undefined
-  return { error: { code: codeOf(error), ...(reason !== undefined && { reason }), message: messageOf(error) } }
+  const canaryOf = isSkeinError(error, 'ERR_SKEIN_UPDATE_PAUSED') ? error.detail.canaryOf : undefined
+  return {
+    error: {
+      code: codeOf(error),
+      ...(reason !== undefined && { reason }),
+      ...(canaryOf && { canaryOf }),
+      message: messageOf(error),
+    },
+  }
 }
 
 export function writeJsonFailure(deps: CliDeps, failure: JsonFailure): void {

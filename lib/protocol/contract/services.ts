@@ -34,6 +34,15 @@ export interface ReplaceOptions extends WaitingCall {
   readonly acceptMissingImage?: boolean | undefined
 }
 
+/** The options of `services.restart`. */
+export interface RestartOptions extends WaitingCall {
+  /**
+   * Restarts the service only if it still has this `version`, and otherwise rejects with ERR_SKEIN_VERSION_CONFLICT.
+   * @since 0.10.0
+   */
+  readonly ifVersion?: Version | undefined
+}
+
 /** Chooses lines from the output of a service's tasks, or from its access log. */
 export interface ServiceLogOptions extends LogSearchOptions {
   /**
@@ -158,7 +167,7 @@ export interface Services extends ServiceRollouts {
    */
   scale(ref: ServiceRef, replicas: number, o?: WaitingCall): Promise<Service>
   /** Replaces every task as in a rolling update. Also restarts finished and exhausted slots, and starts a stopped service. */
-  restart(ref: ServiceRef, o?: WaitingCall): Promise<Service>
+  restart(ref: ServiceRef, o?: RestartOptions): Promise<Service>
   /**
    * Stops the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
    * resolves once the tasks have exited.
@@ -300,7 +309,7 @@ export const serviceMethods = {
     level: 1,
   }),
   'services.restart': defineMethod({
-    params: byRef,
+    params: v.strictObject({ ref, ifVersion: v.optional(count) }),
     result: returns<Service>(),
     target: ['ref'],
     access: 'operators',

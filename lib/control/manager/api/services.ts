@@ -121,13 +121,14 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const opened = context.deploy === undefined ? openPortWarnings(record.spec, spec) : []
       return withWarnings(present(record.id, context), [...opened, ...early, ...ofScaleDown(record.id, context)])
     },
-    'services.restart': async ({ ref }, context) => {
+    'services.restart': async ({ ref, ifVersion }, context) => {
       const service = find(ref, context)
       const { id, stopped } = service
       const start: readonly Op[] = stopped
         ? [...startOps(view(), dependenciesIn(view(), service)), { op: 'service.start', id, isChanged: true }]
         : []
-      await submit([{ op: 'service.restart', id, tasks: 'all' }, ...start], context)
+      const expect: readonly Op[] = ifVersion === undefined ? [] : [{ op: 'service.expect', id, ifVersion }]
+      await submit([...expect, { op: 'service.restart', id, tasks: 'all' }, ...start], context)
       return withWarnings(present(id, context), containerWarnings(view(), service))
     },
     'services.discardContainers': async ({ ref }, context) => {

@@ -3,7 +3,7 @@
  * schedule. A "run" is one execution, and restarting the service starts a new one.
  */
 import type { Command } from 'commander'
-import { SkeinError } from '../../../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import type { PastRun, Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -107,7 +107,23 @@ async function runNow(session: CliSession, ref: string, options: WaitFlags & { r
     }
     session.output.warn(`${run} is stopped, and the job starts over; --if-idle lets a run finish`)
   }
-  return waitFor(session, [await (await session.cluster()).services.restart(id, session.call)], options, 'restart')
+  const { services } = await session.cluster()
+  const restart = (o: { readonly ifVersion?: number } = {}) => services.restart(id, { ...session.call, ...o })
+  const started = !options.ifIdle
+    ? await restart()
+    : await restart({ ifVersion: service.version }).catch((error: unknown) => {
+        if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return undefined
+        if (lacksConditionalRestarts(error)) return restart()
+        throw error
+      })
+  // If the job has changed since the check above, another run may have begun.
+  return started === undefined ? runNow(session, id, options) : waitFor(session, [started], options, 'restart')
+}
+
+/** An older manager does not know the option, and a newer one refuses it until all managers do. */
+function lacksConditionalRestarts(error: unknown): boolean {
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return error.detail.reason === 'upgrade-required'
+  return isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')
 }
 
 async function setSuspended(session: CliSession, ref: string, { suspended }: { readonly suspended: boolean }): Promise<ExitCode> {

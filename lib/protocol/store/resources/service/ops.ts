@@ -121,6 +121,14 @@ export const serviceOps = {
     draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved && withReplicas(resolved, count?.replicas) })
     forgetSpecsOf(draft, was)
   }),
+  /** Rejects its whole command if the service has changed. */
+  'service.expect': operation(
+    { level: levelFor('conditionalRestarts'), fields: { id: string, ifVersion: natural } },
+    (draft, { id, ifVersion }) => {
+      const was = serviceOf(draft, id)
+      if (ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
+    },
+  ),
   /** Gives the service's next tasks new containers. Running tasks stay. */
   'service.discardContainers': operation({ level: levelFor('containerReuse'), fields: { id: string } }, (draft, { id }) => {
     const was = serviceOf(draft, id)
