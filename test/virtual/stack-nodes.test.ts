@@ -178,6 +178,29 @@ t.test('a backup of a stack that is down names the project files that it lacks',
   ])
 })
 
+t.test('a backup skips the same data after compose down, until another service uses it', async (t) => {
+  const skipping = { ...base, volumes: ['db:/db', './cache:/cache'], 'x-skein-backup': { volumes: { '/db': 'skip' } } }
+  const { client, dir, target } = await setUp(t, { db: skipping })
+  const saved = async () => (await client.backups.run(target)).volumes.toSorted()
+  t.strictSame(await saved(), [`${dir}/cache@shop_db.1`])
+  await client.stacks.remove('shop', { keepHistory: true })
+  t.strictSame(await saved(), [`${dir}/cache@shop_db.1`])
+  await t.rejects(client.stacks.move('shop', 'h2'), { code: 'ERR_SKEIN_NOT_FOUND', message: /shop is down.*skein compose up/ })
+  const mounts = [{ type: 'volume', source: 'shop_db', target: '/data' } as const]
+  await client.services.create({ name: 'heir', task: { image: base.image, command: ['serve'], mounts } }, { wait: true })
+  t.strictSame(await saved(), [`${dir}/cache@shop_db.1`, 'shop_db'])
+})
+
+t.test('a stack that has moved starts, although another service has taken its host port on the former node', async (t) => {
+  const { client } = await setUp(t, { ...services, web: { ...services.web, ports: ['8080:80'] } })
+  await client.stacks.move('shop', 'h2')
+  await client.stacks.stop('shop')
+  const ports = [{ target: 80, published: 8080, mode: 'host' } as const]
+  const [task, placement] = [{ image: base.image, command: ['serve'] }, { constraints: ['node.name == h1'] }]
+  await client.services.create({ name: 'heir', task, ports, placement }, { wait: true })
+  await t.resolves(client.stacks.start('shop'))
+})
+
 t.test('a node that is down keeps its stack, and a restore after its removal brings the stack along', async (t) => {
   const { client, h2, first, dir, data, target, contentsOf, lose } = await setUp(t)
   const run = await client.backups.run(target)

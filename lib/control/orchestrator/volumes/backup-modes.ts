@@ -5,13 +5,22 @@
  */
 
 import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
+import { storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { displaySourceOf, isPath, sourceOf } from '../../../model/data/volume.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
+import { closureOf, slotsWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
-import { namespaceOfData, type SlotRef, slotsInUse, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
+import {
+  boundVolumesOfTask,
+  namespaceOfData,
+  type SlotRef,
+  slotsInUse,
+  volumeOwnerOf,
+} from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 /** A service's choice of a mode, and the binding as that service names it. */
@@ -36,13 +45,14 @@ const precedence: readonly BackupMode[] = ['command', 'pause', 'live', 'skip']
 export function backupModesOf(view: StoreView): (binding: string) => DataMode {
   const rank = ({ setting }: BackupModeChoice): number => precedence.indexOf(setting.mode)
   const all = [...view.services()].flatMap((service) => choicesOf(view, service)).sort((a, b) => rank(a) - rank(b))
+  const skipped = skippedWhileDown(view)
   return (name) => {
-    if (all.length === 0) return { mode: 'pause' }
+    if (all.length === 0 && skipped.size === 0) return { mode: 'pause' }
     // Directories that overlap share one archive, and therefore one mode.
     const names = isPath(name) ? closureOf(view, [name], volumeOwnerOf(view, name)?.node ?? '') : [name]
     const choices = all.filter(({ binding }) => names.includes(binding))
     const [by] = choices
-    if (by === undefined) return { mode: 'pause' }
+    if (by === undefined) return { mode: names.every((each) => skipped.has(each)) ? 'skip' : 'pause' }
     const { mode } = by.setting
     const isSameData = (a: string, b: string) =>
       sourceOf(a) === sourceOf(b) && namespaceOfData(view, a) === namespaceOfData(view, b)
@@ -57,6 +67,30 @@ export function backupModesOf(view: StoreView): (binding: string) => DataMode {
     const overruled = `${loser.service.spec.name} asks for ${loser.setting.mode}`
     return { mode, by, conflict: `${data} uses the backup mode ${mode} of ${by.service.spec.name}, although ${overruled}` }
   }
+}
+
+/**
+ * The bindings that `compose down` has left without a service, and for which all removed services that name a mode chose `skip`.
+ * The other modes do not matter then, because nothing writes the data.
+ */
+function skippedWhileDown(view: StoreView): ReadonlySet<string> {
+  const skips = new Map<string, boolean>()
+  for (const retained of view.retainedServices()) {
+    const { removed } = retained
+    if (removed?.backupModes === undefined) continue
+    const { resolved } = resolveServiceSpec(removed)
+    const spec = { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespaceOf(retained)) } }
+    for (let slot = 1; slot <= Math.max(1, spec.mode.replicas); slot++)
+      for (const { target, data } of storageLocationsOf(spec, [], { service: '', slot })) {
+        const mode = mountBackupAt(removed, target)?.mode
+        if (mode === undefined || data === undefined || namespaceOfData(view, data.name) !== namespaceOf(retained)) continue
+        skips.set(data.name, mode === 'skip' && skips.get(data.name) !== false)
+      }
+  }
+  // A service that has taken over the data has not agreed to lose it.
+  for (const slot of skips.size === 0 ? [] : slotsWithData(view))
+    for (const name of boundVolumesOfTask(view, slot)) skips.delete(name)
+  return new Set([...skips].flatMap(([name, isSkipped]) => (isSkipped ? name : [])))
 }
 
 /** The tasks in which a backup command runs or will run, including a failed one that has not been replaced. */

@@ -13,7 +13,7 @@ import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { levelFor } from '../../../model/capabilities.js'
 import { isActive } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
-import { type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
+import { composeStackOf, type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { isAllowed } from '../../../model/tenants/tenant.js'
@@ -114,7 +114,12 @@ function stackNamed(view: StoreView, { namespace }: CallContext, name: string): 
   const of = { stack: name, ...inNamespace(namespace) }
   const stack = membersOf(view, of).length === 0 ? undefined : stackNodeOf(view, of)
   if (stack !== undefined) return stack
-  const message = `no stack "${name}" runs in Compose mode; the data of other stacks moves with \`skein volume move\``
+  const isDown = [...view.retainedServices()].some(
+    (each) => stackKey(each) === stackKey(of) && each.removed !== undefined && composeStackOf(each.removed) !== undefined,
+  )
+  const message = isDown
+    ? `stack ${name} is down, so it has no services to move; run skein compose up -d first, and then skein compose stop if they must not run`
+    : `no stack "${name}" runs in Compose mode; the data of other stacks moves with \`skein volume move\``
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
 }
 
