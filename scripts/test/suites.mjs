@@ -102,6 +102,7 @@ const named = {
     'system/reports-example',
     'system/rooms-example',
     'system/bullmq/',
+    'system/routed/device',
     'system/routed/etcd',
     'system/routed/faults',
     'system/routed/mtu',

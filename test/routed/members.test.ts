@@ -2,10 +2,13 @@
  * Tests the rule for the members of clustered software: a planned stop takes one at a time, and only while the others work.
  * `Group` runs services on four simulated nodes. A task's command is its version, and those that begin with `bad` never start.
  */
+
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { awaitsPredecessor, drainOps, scaleDownWarnings } from '../../lib/control/orchestrator/index.js'
+import { dryRun } from '../../lib/control/orchestrator/rollout/dry-run.js'
 import { isServing } from '../../lib/control/orchestrator/task-predicates.js'
+import { planLines } from '../../lib/frontends/cli/print/plan-text.js'
 import { describeLocation } from '../../lib/model/data/outcome-messages.js'
 import { storageLocationsOf } from '../../lib/model/data/storage-locations.js'
 import { groupsOf } from '../../lib/model/routed/groups.js'
@@ -205,6 +208,20 @@ t.test('a scale-down keeps the lowest members that work, and warns if one is mis
   t.strictSame(scale(4), [[], [1, 2, 3, 4]])
   group.nodeState(group.serving[1]?.node ?? '', 'down')
   t.match(scale(3), [[/keeps db-1, db-3, db-4, because db-2 does not work/], [1, 3, 4]])
+})
+
+t.test('the plan of an update shows the wait for a member that is down', async (t) => {
+  const group = new Group({ db })
+  const plan = (): string => {
+    const { spec } = group.of('db')
+    const options = { version: group.tables.version, nowMs: group.nowMs, missing: 'refuse' } as const
+    const steps = dryRun(group.tables.rows(), [{ ...spec, task: { ...spec.task, command: ['v2'] } }], options)
+    for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value.flatMap(planLines).join('\n')
+  }
+  t.notMatch(plan(), /waits/)
+  group.nodeState(group.serving[1]?.node ?? '', 'down')
+  group.run(30)
+  t.match(plan(), /waits for the member db\.2, which is down/)
 })
 
 t.test('which services form groups', async (t) => {

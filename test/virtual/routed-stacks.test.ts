@@ -2,13 +2,16 @@
  * Tests how a deploy decides which of a stack's networks are routed, which means that containers on different hosts connect
  * directly through WireGuard. The services have no tasks. `system/servers/long-routed` runs real containers.
  */
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { networkRoutes } from '../../lib/frontends/docker-api/networks.js'
-import { makeFoundingToken, type Peer } from '../../lib/index.js'
+import { inlineDriver, makeFoundingToken, type Peer } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
 import { stackLabel } from '../../lib/model/stacks/stack-label.js'
+import type { EngineStore } from '../../lib/runtime/drivers/engine-store.js'
+import { missingNetTool } from '../../lib/runtime/drivers/net-tools.js'
 import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, freePorts, freshDir, startPeer } from './support.js'
 
@@ -52,6 +55,27 @@ t.test('--routed routes the default network, and the stack keeps that until it i
   await stacks.remove('shop')
   await stacks.deploy(shop())
   t.strictSame(await routedNames(), [])
+})
+
+t.test('a plan names the nodes that cannot run the tasks of a new routed network', async (t) => {
+  const { peer, stacks, skein } = await setUp(t)
+  const [empty, programs] = [freshDir(t), freshDir(t)]
+  for (const name of ['wg', 'ip', 'iptables-restore']) writeFileSync(join(programs, name), '', { mode: 0o755 })
+  for (const [name, path] of Object.entries({ bare: empty, prepared: programs })) {
+    const obstacle = missingNetTool(['wg', 'ip', 'iptables-restore'], path)
+    const calls: Partial<EngineStore['calls']> = {
+      surveyHost: async () => ({ machines: [], networks: [] }),
+      surveyNetworks: async () => ({ ranges: [], addresses: [], ...(obstacle && { obstacle }) }),
+    }
+    const store = { calls: calls as EngineStore['calls'], connect() {} }
+    const drivers = [{ ...inlineDriver({ functions: {} }), name: 'docker', abilities: ['images', 'networks'] as const, store }]
+    await startPeer(t, { name, join: await peer.invite('worker'), drivers })
+    await eventually(`${name} is ready`, async () => (await peer.nodes.get(name)).state === 'ready')
+  }
+  const { output } = await skein('stack plan --routed')
+  t.match(output, /warning: bare cannot run tasks on a routed network: wg is missing; install wireguard-tools/)
+  t.notMatch(output, /prepared/)
+  t.notMatch((await stacks.plan(shop())).warnings.join(), /routed/)
 })
 
 t.test('x-skein-routed routes one network, with its subnet and MTU', async (t) => {

@@ -178,8 +178,9 @@ function serviceEntryOf(view: StoreView, id: string): Omit<CatalogService, 'port
     id,
     ...names,
     ...(aliases && { aliases }),
-    // A name with a dot would hide a public host. Only the task's own node can fill in the other templates.
+    // Only the task's own node can fill in the other templates.
     ...(/^[-\w#]+$/.test(host) && { hostname: host.toLowerCase() }),
+    ...(/^[-\w#]+(?:\.[-\w#]+)+$/.test(host) && { dottedHostname: host.toLowerCase() }),
     networks,
     ...(namespace !== undefined && view.namespace(namespace)?.blockMetadata && { blocksMetadata: true }),
     ...(service && gaugeEntryOf(service)),

@@ -27,6 +27,11 @@ export interface ServicePlan {
   readonly leastRunning: number
   /** Slots that would not get a task of the new spec. */
   readonly unplaced?: Unplaced
+  /**
+   * Why the update would stop after these steps: it waits for a member of clustered software that does not work.
+   * @since 0.10.0
+   */
+  readonly memberWait?: string
 }
 
 /** What the drain of a node would do to one service that has tasks on it. */

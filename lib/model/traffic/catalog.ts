@@ -17,6 +17,8 @@ export interface CatalogService extends InNamespace {
   readonly aliases?: Readonly<Record<string, readonly string[]>>
   /** The containers' `hostname`, which their engine resolves only on their own node. `#` stands for the slot. */
   readonly hostname?: string
+  /** Instead of `hostname`, one with a dot. It hides a public host, so only routed networks resolve it. */
+  readonly dottedHostname?: string
   /**
    * The real name of a service in a namespace. On the wire `name` holds its id, because releases without namespaces would mistake
    * the real name for a service of `default`. The receiving `Catalog` merges these fields into the entry.

@@ -239,7 +239,7 @@ export const networkMethods = {
     params: v.strictObject({
       networks: atMost(networksOfClusterMax, v.strictObject({ name: v.string(), engine: v.optional(v.unknown()) })),
     }),
-    result: returns<{ readonly subnets: readonly string[] }>(),
+    result: returns<{ readonly subnets: readonly string[]; readonly warnings?: readonly string[] }>(),
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',

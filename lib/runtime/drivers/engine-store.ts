@@ -154,7 +154,7 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
       readonly ranges: readonly { readonly subnet: string; readonly user: string; readonly network?: string }[]
       /** The routed addresses of this node's running containers. */
       readonly addresses: readonly string[]
-      /** Why this engine cannot have routed networks. */
+      /** Why this engine or its host cannot have routed networks. */
       readonly obstacle?: string
     },
   ]

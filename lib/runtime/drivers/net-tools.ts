@@ -1,6 +1,7 @@
 /** Runs the programs that configure the host's network, such as `ip`, `iptables` and `wg`. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { type OwnChain, type RunTool, readSaved, unreadableTables } from './own-chains.js'
 
 /** Another program may hold the lock of iptables for a while. */
@@ -9,6 +10,12 @@ const timeoutMs = 30_000
 /** An ordinary user's PATH lacks the folders of these programs. */
 export function netToolsEnv(): NodeJS.ProcessEnv {
   return { PATH: `${process.env.PATH ?? '/usr/bin:/bin'}:/usr/sbin:/sbin` }
+}
+
+/** Says which of the programs is not installed, if any. */
+export function missingNetTool(programs: readonly string[], path = netToolsEnv().PATH ?? ''): string | undefined {
+  const missing = programs.find((program) => !path.split(':').some((dir) => existsSync(join(dir, program))))
+  return missing && missingText(missing)
 }
 
 export function hasDevice(device: string): boolean {
@@ -37,13 +44,11 @@ export async function restoreRules(script: string, saved: string): Promise<void>
 /** Resolves with the program's output. An error includes a hint where one is known. */
 export function runNetTool(program: string, args: readonly string[], input = ''): Promise<string> {
   const options = { env: netToolsEnv(), cwd: '/', timeout: timeoutMs, maxBuffer: 64 * 1024 ** 2 }
-  const packages = program === 'wg' ? 'wireguard-tools' : 'iproute2 and iptables'
   return new Promise((resolve, reject) => {
     const child = execFile(program, args, options, (error, stdout, stderr) => {
       if (error === null) resolve(stdout)
-      else if (error.code === 'ENOENT') reject(new Error(`${program} is missing; install ${packages}`))
-      else if (/not permitted|permission denied/i.test(stderr))
-        reject(new Error('the peer may not configure the network; run it as root, or with CAP_NET_ADMIN'))
+      else if (error.code === 'ENOENT') reject(new Error(missingText(program)))
+      else if (/not permitted|permission denied/i.test(stderr)) reject(new Error(deniedText(stderr)))
       else {
         const why = (stderr.trim() || error.message.trim()).replaceAll('\n', '; ')
         reject(Object.assign(new Error(`${program} failed: ${why}`), { exitCode: error.code }))
@@ -52,4 +57,16 @@ export function runNetTool(program: string, args: readonly string[], input = '')
     // A program that exits early closes its input, and its exit code tells why.
     child.stdin?.on('error', () => undefined).end(input)
   })
+}
+
+function missingText(program: string): string {
+  return `${program} is missing; install ${program === 'wg' ? 'wireguard-tools' : 'iproute2 and iptables'}`
+}
+
+/** The legacy backend of iptables uses files that only root may open, whatever capabilities the peer has. */
+function deniedText(stderr: string): string {
+  const remedy = /\(legacy\)|ip_tables_names|xtables\.lock/.test(stderr)
+    ? 'iptables-legacy needs root, so run update-alternatives --set iptables /usr/sbin/iptables-nft and reboot, or run the peer as root'
+    : 'run it as root, or with CAP_NET_ADMIN'
+  return `the peer may not configure the network; ${remedy}`
 }

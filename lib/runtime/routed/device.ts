@@ -7,7 +7,8 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { access, constants, mkdir, writeFile } from 'node:fs/promises'
 import { probeAddressOf, routedBridgePrefixOf } from '../../model/routed/network.js'
 import type { RoutedPlan } from '../../model/routed/plan.js'
 import { hasDevice, restoreRules, runNetTool, savedRules } from '../drivers/net-tools.js'
@@ -33,6 +34,7 @@ interface Link {
   readonly ifalias?: string
 }
 
+const controlDir = '/var/run/wireguard'
 /** Peers on one host often listen on adjacent ports. */
 const portTriesMax = 16
 /** The bytes before an X25519 key in PKCS #8. Source: RFC 8410 §7. */
@@ -71,7 +73,11 @@ export class WireGuardDevice {
     this.#cleanup ??= startCleanupProcess(this.#deps.node)
     await this.#ensureFirewall(plan)
     const links = await readIp<Link>('link')
-    const link = links.find(({ ifname }) => ifname === this.#name)
+    let link = links.find(({ ifname }) => ifname === this.#name)
+    if (link !== undefined && (await this.#needsNewControlSocket(link))) {
+      await runNetTool('ip', ['link', 'delete', this.#name])
+      link = undefined
+    }
     if (link === undefined) await this.#create()
     const [mtu, { owner }] = [Math.max(...plan.networks.map((network) => network.mtu)), this.#cleanup]
     if (link?.ifalias !== owner || link.mtu !== mtu || !link.flags.includes('UP')) {
@@ -117,6 +123,17 @@ export class WireGuardDevice {
     await runNetTool('setsid', ['wireguard-go', this.#name]).catch((cause: unknown) => {
       throw new Error('wireguard-go did not start; give the peer access to /dev/net/tun and /run/wireguard', { cause })
     })
+  }
+
+  /**
+   * True if nobody can configure a device of wireguard-go any more. It still carries traffic, so it stays unless a new one could
+   * create its socket.
+   */
+  async #needsNewControlSocket({ flags }: Link): Promise<boolean> {
+    // Unlike the kernel's WireGuard, a TUN device has this flag.
+    if (!flags.includes('MULTICAST') || existsSync(`${controlDir}/${this.#name}.sock`)) return false
+    const isWritable = await succeeds(mkdir(controlDir, { recursive: true }).then(() => access(controlDir, constants.W_OK)))
+    return isWritable && !(await succeeds(this.read()))
   }
 
   /** A device that an earlier start has left keeps its port and its sessions. */

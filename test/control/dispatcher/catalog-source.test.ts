@@ -86,6 +86,7 @@ t.test("a hostname resolves on every node, unless it is another service's name",
       [...namesOn(network, [web]).keys()].sort(),
       names.flatMap((name) => [name, `${name}.default`]),
     )
+    t.equal(web.dottedHostname, hostname === 'a.test' ? hostname : undefined)
     t.same(namesOn(network, [web, shop]).get('shop'), [shop])
   }
 })

@@ -65,8 +65,8 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     },
     'networks.plan': async (params, context) => {
       const networks = params.networks.map(checked)
-      const { ranges } = await surveyHosts(deps, networks, context)
-      return { subnets: chooseSubnets(view(), networks, ranges) }
+      const { ranges, warnings } = await surveyHosts(deps, networks, context)
+      return { subnets: chooseSubnets(view(), networks, ranges), warnings }
     },
     'networks.setPool': async ({ range }, context) => {
       await submit([{ op: 'routed.pool', routedPool: formatSubnet(checkRoutedPool(range)) }], context)

@@ -21,7 +21,7 @@ import {
   tunnelOverheadBytes,
   type UsedRange,
 } from '../../../model/routed/network.js'
-import { inNamespace } from '../../../model/tenants/namespace.js'
+import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { EngineNetwork, RoutedNetwork } from '../../../model/traffic/network.js'
 import { formatSubnet, freeSubnet, subnetOf, subnetsOverlap } from '../../../model/traffic/subnet.js'
 import type { NetworkRouting } from '../../../protocol/contract/networks.js'
@@ -46,12 +46,12 @@ interface NewNetwork {
 const reportWaitMs = 5_000
 const pollMs = 50
 
-/** Checks that the caller may create these routed networks, and asks the hosts for their ranges and the MTU that fits. */
+/** Checks that the caller may create these routed networks, and asks the hosts for their ranges, their MTU and their obstacles. */
 export async function surveyHosts(
   deps: ControlDeps,
   networks: readonly NewNetwork[],
   context: CallContext,
-): Promise<{ readonly ranges: readonly UsedRange[]; readonly mtu: number }> {
+): Promise<{ readonly ranges: readonly UsedRange[]; readonly mtu: number; readonly warnings: readonly string[] }> {
   const { store, engines } = deps
   await levelReached(store, [{ what: 'a routed network', level: levelFor('routedNetworks') }], deps.clock, context)
   for (const [at, { name, engine }] of networks.entries()) {
@@ -82,7 +82,13 @@ export async function surveyHosts(
   })
   const ofRoutes = responses.flatMap(({ response: { pathMtu } }) => (pathMtu ? pathMtu - tunnelOverheadBytes : []))
   const mtu = Math.min(defaultMtu, ...ofRoutes, ...narrowPathsOf(store.view()).map(({ mtu }) => mtu))
-  return { ranges: [...ofNodes, ...ofHosts], mtu: Math.max(mtuRange.min, mtu) }
+  const warnings = responses.flatMap(({ node, response }) => {
+    const obstacle = response.obstacle || store.view().routedNode(node.id)?.report.obstacle
+    // Tenants may not list the nodes.
+    const name = context.namespace === defaultNamespace ? node.name : 'a node'
+    return obstacle ? `${name} cannot run tasks on a routed network: ${obstacle}` : []
+  })
+  return { ranges: [...ofNodes, ...ofHosts], mtu: Math.max(mtuRange.min, mtu), warnings: [...new Set(warnings)] }
 }
 
 /** One subnet for each network. The search depends on the name, so a deploy normally gets the subnets that its plan showed. */

@@ -86,6 +86,7 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
   surveyHost: v.object({ machines: v.array(textSchema), networks: v.array(textSchema) }),
   surveyNetworks: v.object({
     pathMtu: v.exactOptional(size),
+    obstacle: v.exactOptional(truncatedText),
     ranges: v.array(
       v.object({
         subnet: v.pipe(

@@ -14,6 +14,8 @@ import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { FoundService, IntendedService } from '../../../model/stacks/release-run.js'
 import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
+import { instantReports } from '../../../model/tasks/reports.js'
+import { hasEnded } from '../../../model/tasks/rollout.js'
 import type { DrainedService, ServicePlan } from '../../../model/tasks/service-plan.js'
 import { isTerminal, type Task, type TaskState, taskStateRank } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -34,7 +36,9 @@ import { type PlacementReport, placementSteps } from '../../../scheduler/index.j
 import { chunksOf } from '../chunks.js'
 import { redeployOps } from '../new-try.js'
 import { planService } from '../replicated.js'
-import { isMeantToRun, nodeIsGone } from '../task-predicates.js'
+import { membersOf } from '../stops/members.js'
+import { TaskRanking } from '../stops/task-ranking.js'
+import { isMeantToRun, isServing, nodeIsGone } from '../task-predicates.js'
 import { arrivalOps, arrivalsOf } from './arrivals.js'
 import { drainOps, rejectUpdateOverBudget } from './drain.js'
 import { promotionOps } from './rollback.js'
@@ -202,6 +206,7 @@ class SimulatedCluster {
     const log = new StepLog(tables, id)
     const report = yield* this.#playOut(id, log, was?.specVersion ?? 0)
     const unplaced = unplacedOf(tables, id, report)
+    const memberWait = this.#memberWaitOf(id)
     const change = isDeepStrictEqual(was?.spec, spec) ? 'none' : 'update'
     return {
       name: spec.name,
@@ -211,7 +216,18 @@ class SimulatedCluster {
       changes: changedFields(was?.spec ?? { name: spec.name }, spec),
       ...log.summary(),
       ...(unplaced && { unplaced }),
+      ...(memberWait && { memberWait }),
     }
+  }
+
+  /** Why the tasks that the update has left in place may not stop, if the service is clustered software. */
+  #memberWaitOf(id: string): string | undefined {
+    const [tables, service] = [this.#tables, this.#tables.service(id) as Service]
+    const members = membersOf(new TaskRanking(tables, service, this.#nowMs, instantReports))
+    if (members === undefined || service.rollout === undefined || hasEnded(service.rollout)) return undefined
+    const { specVersion } = service.rollout
+    const left = [...tables.tasksOfService(id)].filter((task) => task.specVersion < specVersion && isServing(task))
+    return left.map((task) => members.waitOf(task)?.reason).find(Boolean)
   }
 
   *drain(node: Node): Generator<void, readonly DrainedService[]> {

@@ -74,15 +74,18 @@ export async function networksToMake(
   }
 }
 
-/** By name, the subnets that the new routed networks would get. Rejects as their creation would. */
-export async function planSubnets(
+/** By name, the subnets that the new routed networks would get, and the nodes that cannot join. Rejects as a creation would. */
+export async function planRouted(
   flow: Workflow,
   all: readonly StackNetwork[],
-): Promise<ReadonlyMap<string, string | undefined>> {
+): Promise<{ readonly subnets: ReadonlyMap<string, string | undefined>; readonly remarks: readonly Remark[] }> {
   const networks = all.flatMap(({ name, engine, routed }) => (routed ? { name, ...(engine && { engine }) } : []))
-  if (networks.length === 0) return new Map()
-  const { subnets } = await flow.calls.call('networks.plan', { networks }, flow.call, { name: flow.name })
-  return new Map(networks.map(({ name }, at) => [name, subnets[at]]))
+  if (networks.length === 0) return { subnets: new Map(), remarks: [] }
+  const { subnets, warnings = [] } = await flow.calls.call('networks.plan', { networks }, flow.call, { name: flow.name })
+  return {
+    subnets: new Map(networks.map(({ name }, at) => [name, subnets[at]])),
+    remarks: warnings.map((text) => ({ type: 'warning', about: 'network', text })),
+  }
 }
 
 async function rejectBelowLevel(flow: Workflow, what: string): Promise<void> {

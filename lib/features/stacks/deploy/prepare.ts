@@ -44,7 +44,7 @@ import { type AppliedMode, applyMode, firewallWarnings, type ModeOptions } from 
 import { downtimeNotes } from './downtime.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { intentOf } from './intent.js'
-import { networksToMake, planSubnets } from './networks.js'
+import { networksToMake, planRouted } from './networks.js'
 import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { toDiscard, toRecreate, withAnonymousVolumes } from './recreate.js'
@@ -166,6 +166,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []
   const updated = o.isPlan ? undefined : services.update.map(({ spec }) => spec.name)
   const ofGroups = await groupNotes(flow, [...stack.services, ...others], routed, updated)
+  const { subnets, remarks: ofHosts } = await planRouted(flow, networks)
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {
     ...applied,
@@ -176,6 +177,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     },
     remarks: [
       ...ofNetworks,
+      ...ofHosts,
       ...applied.remarks,
       ...mounted.flatMap(firewallWarnings),
       ...stack.services.flatMap(downtimeNotes),
@@ -192,7 +194,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     stack,
     services,
     networks,
-    subnets: await planSubnets(flow, networks),
+    subnets,
     // Compose mode keeps a stack on one node.
     routingHints: applied.mode === 'compose' || o.isRollback ? [] : routingHints(inputStack, routed, running),
     secrets,

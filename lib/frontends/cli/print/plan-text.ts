@@ -15,6 +15,7 @@ export function planLines({
   isCut,
   leastRunning,
   unplaced,
+  memberWait,
 }: Omit<ServicePlan, 'spec' | 'version'>): readonly string[] {
   const interrupted = steps.filter(({ order }) => order === 'stop-first').length
   const rest = leastRunning === 0 ? 'for a moment no task runs' : `at least ${leastRunning} keep running`
@@ -23,6 +24,7 @@ export function planLines({
     ...steps.map(stepText),
     ...(isCut ? [`only the first ${steps.length} steps are listed`] : []),
     ...(interrupted > 0 ? [`! ${interrupted} interrupted; ${rest}`] : []),
+    ...(memberWait ? [`! the update ${memberWait}`] : []),
     ...(unplaced ? [`✖ ${unplaced.count} cannot be placed: ${unplaced.why}`] : []),
     ...(unplaced?.remedy ? [`  to free capacity: ${unplaced.remedy}`] : []),
   ]

@@ -6,6 +6,7 @@ import type Dockerode from 'dockerode'
 import { bridgeNameOption, isRoutedBridge, type UsedRange } from '../../../../model/routed/network.js'
 import { formatSubnet, parseSubnet } from '../../../../model/traffic/subnet.js'
 import type { EngineCalls } from '../../engine-store.js'
+import { missingNetTool } from '../../net-tools.js'
 import type { Engine } from '../engine.js'
 import { type EngineInfo, engineTimeoutMs, hiddenBridgesReason } from '../engine-watch.js'
 import { dockerLabels } from '../labels.js'
@@ -53,7 +54,7 @@ export async function surveyNetworks(
   const isOwn = ({ Id, Labels }: Listed): boolean => Labels?.[dockerLabels.node] === node || !inUse.has(Id)
   const routed = new Set(listed.filter(({ Options }) => isRoutedBridge(Options?.[bridgeNameOption] ?? '')).map(({ Id }) => Id))
   const own = containers.filter(({ Labels }) => Labels?.[dockerLabels.node] === node).flatMap(endpointsOf)
-  const obstacle = hiddenBridgesReason(info) ?? firewallBlocker(info)
+  const obstacle = hiddenBridgesReason(info) ?? firewallBlocker(info) ?? missingNetTool(['wg', 'ip', 'iptables-restore'])
   return {
     ranges: [
       ...(await usedRanges(listed, isOwn)),

@@ -12,7 +12,7 @@ import { parseSubnet, subnetsOverlap } from '../../../../model/traffic/subnet.js
 import type { Catalog } from '../../../discovery/index.js'
 import { preferHealthy } from '../../../discovery/prefer-healthy.js'
 import type { DnsRecords } from './dns-messages.js'
-import type { RoutedNames } from './routed-names.js'
+import { type RoutedNames, withoutSlot } from './routed-names.js'
 
 /** One network as this node sees it. */
 export interface NetworkView {
@@ -43,6 +43,7 @@ export function resolveDnsName(name: string, client: DnsClient, catalog: Catalog
     resolveServiceName(name, client, catalog) ??
     resolveTaskList(name, client, catalog) ??
     resolveSlotName(name, client, catalog) ??
+    resolveAbsentHost(name, client) ??
     resolveReverse(name, client)
   )
 }
@@ -108,10 +109,17 @@ function resolveSlotName(name: string, client: DnsClient, catalog: Catalog): Dns
 /** Tries each number in the name as the slot (replica number). In the index of host names, `#` stands for the slot. */
 function slotNamed(name: string, client: DnsClient, catalog: Catalog) {
   for (const { 0: slot, index } of name.matchAll(/[1-9]\d*/g)) {
-    const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, client, catalog)
+    const meant = servicesNamed(withoutSlot(name, slot, index), client, catalog)
     if (meant !== undefined) return { ...meant, slot: Number(slot) }
   }
   return undefined
+}
+
+/** If the name were forwarded while its task is absent, a member of a cluster could connect to a public host of that name. */
+function resolveAbsentHost(name: string, { networks }: DnsClient): DnsRecords | undefined {
+  return networks.some(({ routed }) => routed?.isDottedHostname(name))
+    ? { addresses: [], ttlSeconds: ttlSeconds.task }
+    : undefined
 }
 
 /** No other server knows the addresses of a routed network, so an unused one is not forwarded. */

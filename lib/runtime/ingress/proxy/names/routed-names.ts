@@ -16,6 +16,8 @@ export class RoutedNames {
   readonly #byName = new Map<string, CatalogTask[]>()
   readonly #byAddress = new Map<string, CatalogTask[]>()
   readonly #taskNames = new Map<CatalogTask, string>()
+  /** `#` stands for the slot. */
+  readonly #dottedHostnames = new Set<string>()
   readonly #serviceNames: ReadonlyMap<string, unknown>
 
   /** @param services Those on the network. */
@@ -32,6 +34,7 @@ export class RoutedNames {
     )
     for (const service of services) {
       const domain = service.networks.find(({ id }) => id === network)?.name.toLowerCase()
+      if (service.dottedHostname) this.#dottedHostnames.add(service.dottedHostname).add(`${service.dottedHostname}.${domain}`)
       for (const task of catalog.tasksOf(service.id)) {
         const address = this.addressOf(task)
         if (address === undefined || task.routed === undefined) continue
@@ -54,6 +57,12 @@ export class RoutedNames {
     return this.#serviceNames.has(name)
   }
 
+  /** True if a service gives its tasks this host name with a dot, even while it has none. */
+  isDottedHostname(name: string): boolean {
+    const ofSlots = Array.from(name.matchAll(/[1-9]\d*/g), ({ 0: slot, index }) => withoutSlot(name, slot, index))
+    return [name, ...ofSlots].some((each) => this.#dottedHostnames.has(each))
+  }
+
   /** The tasks that have this host name or task name. */
   tasksNamed(name: string): readonly CatalogTask[] {
     return this.#byName.get(name) ?? []
@@ -70,6 +79,11 @@ export class RoutedNames {
     const isUnique = this.tasksNamed(hostname).every((other) => this.addressOf(other) === this.addressOf(task))
     return isUnique && !this.isServiceName(hostname) && isDnsName(hostname) ? hostname : this.#taskNames.get(task)
   }
+}
+
+/** The name with `#` in place of the number at this index. */
+export function withoutSlot(name: string, slot: string, index: number): string {
+  return `${name.slice(0, index)}#${name.slice(index + slot.length)}`
 }
 
 function add(index: Map<string, CatalogTask[]>, key: string, task: CatalogTask): void {
