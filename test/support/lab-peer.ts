@@ -14,6 +14,8 @@ export interface LabPeer {
   readonly pid: number
   /** The URLs with which another peer joins the cluster in each role. Only a manager has them. */
   readonly invite?: { readonly manager: string; readonly worker: string }
+  /** What it has logged so far. */
+  stderr(): string
   /** Resolves with the exit code. */
   end(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>
 }
@@ -38,6 +40,7 @@ export async function upInLab(
   return {
     ...(JSON.parse(line) as LabPeer),
     pid: child.pid as number,
+    stderr: () => errors.join(''),
     async end(signal) {
       child.kill(signal)
       return (await exited)[0]

@@ -1,4 +1,5 @@
 /** Tests what Docker's own commands do to a stack's containers and images, on a real engine. `system/chores` has more of them. */
+import { existsSync, rmSync } from 'node:fs'
 import t from 'tap'
 import { eventually } from '../../support/engine.js'
 import { LabHost } from './lab-host.js'
@@ -39,6 +40,9 @@ t.test('a task follows its container to a new address, and a stop or pause is re
   await run(`docker pause ${id}`)
   await statusHas(/paused/)
   await host.restartPeer(() => host.peer.end('SIGKILL'))
+  t.ok((await engine.docker.getContainer(id).inspect()).State.Paused, 'a restarted peer leaves it paused')
+  await statusHas(/paused/)
+  await run(`docker unpause ${id}`)
   await statusHas(/problems.*none/)
 
   await run(`docker stop ${client}`)
@@ -46,6 +50,18 @@ t.test('a task follows its container to a new address, and a stop or pause is re
   t.notMatch((await run('skein compose up -d')).text, /crashed/)
   t.equal(await running('client'), client)
   await run('skein compose down')
+})
+
+t.test('a restarted peer restores the secret files of its containers after a logout', { timeout }, async (t) => {
+  const { run, running } = projectOf('kept', { app: { ...server, secrets: ['key'] } }, { secrets: { key: { file: 'key' } } })
+  await run('echo hush >key; skein compose up -d')
+  await host.restartPeer()
+  const [dir = ''] = host.secretDirs()
+  rmSync(dir, { recursive: true })
+  await eventually('the files are back', () => existsSync(`${dir}/0`))
+  t.match(await run(`docker cp ${await running('app')}:/index.html .; cat index.html ${dir}/0`), { stdout: 'hello\nhush\n' })
+  await run('skein compose down')
+  t.strictSame(host.secretDirs(), [])
 })
 
 t.test('a stack keeps a local image whose tag is gone', { timeout }, async (t) => {
@@ -78,4 +94,17 @@ t.test('a deploy warns when a new build restarts a service with data', { timeout
   const { text } = await run('skein deploy --yes')
   t.match(text, warning)
   t.notMatch(text, /built_web has data/)
+})
+
+t.test("a new node names a former node's containers, also when they keep a volume from being deleted", { timeout }, async (t) => {
+  const { run, attempt } = projectOf('former', { db: { ...server, volumes: ['data:/data'] } }, { volumes: { data: {} } })
+  await run('skein compose up -d')
+  const { id } = host.peer
+  await host.restartPeer(() => rmSync(`${engine.dir}/h1`, { recursive: true }))
+  const warning = /containers of another skein node.*former_db.*(docker rm --force \$\(.*?\))/
+  const [, remedy = ''] = await eventually('it warns', () => warning.exec(host.peer.stderr()) ?? undefined)
+  t.match(remedy, id)
+  const removal = await attempt('skein volume rm former_data')
+  t.match([removal.code, removal.text], [1, warning])
+  await run(`${remedy}; skein volume rm former_data`)
 })

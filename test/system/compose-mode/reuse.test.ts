@@ -89,6 +89,26 @@ t.test('a container that `docker start` has started is stopped and reported', { 
   await run('skein compose down -v')
 })
 
+t.test(
+  'a transfer does not wait for a container that `docker start` has started, unless it uses the data',
+  { timeout },
+  async (t) => {
+    const db = { ...withPidFile, volumes: ['data:/data'] }
+    // It ignores its stop signal, so a transfer that stopped it would wait until it is killed.
+    const slow = { ...withPidFile, command: 'sleep 999', stop_grace_period: '3m' }
+    const { run, running } = projectOf('bystander', { db, slow }, { volumes: { data: {} } })
+    await run('skein compose up -d')
+    const id = await running('slow')
+    const stopping = run('skein compose stop')
+    await eventually('it is told to stop', async () => /slow.*stopped/.test((await run('skein service ls')).stdout))
+    await run(`docker kill ${id}`)
+    await stopping
+    await run(`docker start ${id}; skein volume export bystander_data data.tar`)
+    t.ok((await engine.docker.getContainer(id).inspect()).State.Running)
+    await run(`docker kill ${id} || true; skein compose down -v`)
+  },
+)
+
 t.test('a start-first restart says that it replaces the container', { timeout }, async (t) => {
   const app = { ...withPidFile, deploy: { update_config: { monitor: '100ms', order: 'start-first' } } }
   const { run, running, containers } = projectOf('overlap', { app })

@@ -107,6 +107,7 @@ export const logPhrases: readonly string[] = [
   'this node joined before, and keeps its stored settings',
   'this node was drained to stop it, and is still drained; trying again to activate it',
   'this node was drained to stop it; an operator has drained or paused it too, and has to activate it',
+  'this peer leaves some containers alone',
   'volume snapshots were deleted outside skein',
   'workers without a directory, down for a day, are forgotten',
 ]

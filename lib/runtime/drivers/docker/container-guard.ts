@@ -12,7 +12,7 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
-import { messageOf, SkeinError } from '../../../base/errors.js'
+import { codeOf, messageOf, SkeinError } from '../../../base/errors.js'
 
 /** What the helper removes for one task. */
 export interface GuardedResources {
@@ -29,6 +29,22 @@ interface GuardFile {
 }
 
 const fileName = 'guarded.json'
+
+/**
+ * Returns a test for the containers that the last peer in this directory may have left paused. Call it before the first `watch`.
+ * Never rejects.
+ */
+export async function pausedByLastPeer(driverDir: string | undefined): Promise<(container: string) => boolean> {
+  try {
+    const { tasks }: GuardFile =
+      driverDir === undefined ? { tasks: [] } : JSON.parse(await readFile(join(driverDir, fileName), 'utf8'))
+    const paused = tasks.flatMap(({ container, isPaused }) => (isPaused ? container : []))
+    return (container) => paused.includes(container)
+  } catch (error) {
+    // If the file is damaged, it is better to undo an operator's pause than to leave a service frozen.
+    return () => codeOf(error) !== 'ENOENT'
+  }
+}
 
 /**
  * Does the helper's work for a peer that has ended. Resolves with the ids of the containers that were still there.

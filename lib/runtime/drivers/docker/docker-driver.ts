@@ -19,7 +19,7 @@ import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
 import { assertCanRunTask } from './admit.js'
-import { ContainerGuard } from './container-guard.js'
+import { ContainerGuard, pausedByLastPeer } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
 import {
@@ -38,6 +38,7 @@ import { EngineDisk } from './disk/engine-disk.js'
 import { Engine, ignoreStatuses } from './engine.js'
 import { EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
 import { HostChecker } from './host/host-check.js'
+import { describeOtherNodes } from './host/other-nodes.js'
 import { isProbe } from './host/probe.js'
 import type { DockerStore } from './images/image-store.js'
 import { PausedContainers } from './interruptions/pauses.js'
@@ -258,13 +259,15 @@ export class DockerDriver {
     const units = new Map<string, Unit>()
     this.#isRecovering = true
     await Promise.all([this.#watch.check(), this.disk.retired.open(), this.retained.open(tasks)])
+    const wasPausedByPeer = await pausedByLastPeer(this.#host.dir)
     try {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
         const found = await this.retained.findStarted(task)
         if (found === undefined) continue
         // The previous peer process died while the container was paused for a snapshot. Its `ContainerGuard` may be resuming the
         // container too.
-        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
+        if (found.State.Paused && wasPausedByPeer(found.Id))
+          await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoreStatuses(404))
         await this.data.adopt(task, found)
         this.#uploadedFiles.adopt(task, found.Image, found.Id)
@@ -272,7 +275,7 @@ export class DockerDriver {
         // A self-fencing task must never run twice, so its container must not outlive the peer.
         if (task.spec.selfFenceAfterMs !== undefined)
           await this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
-        this.#files.adopt(task.id, found)
+        await this.#files.recover(task.id, found)
         this.retained.adopt(task, await this.#rejoin(task, found))
         const unit = this.#unit(task, { ...this.retained.sourceOf(task), id: found.Id }, imageHealth)
         await this.disk.watch(task, found.Id, 'running', unit)
@@ -291,7 +294,14 @@ export class DockerDriver {
     }
     this.#isRecovering = false
     void this.#tracked(this.#sweep())
+    if (tasks.length === 0 && this.#watch.info !== undefined) void this.#tracked(this.#warnOfOtherNodes())
     return units
+  }
+
+  /** A node whose directory was deleted leaves its containers behind. Never rejects. */
+  async #warnOfOtherNodes(): Promise<void> {
+    const why = await describeOtherNodes(this.#engine, this.#host.node).catch(() => undefined)
+    if (why !== undefined) this.#host.logger.warn({ why }, 'this peer leaves some containers alone')
   }
 
   /** The logs of the tasks that ended before this peer started, by task id. */
@@ -485,7 +495,11 @@ export class DockerDriver {
         await this.#claim(task, made, signal)
         if (watched !== id()) await this.disk.watch(task, id(), 'new', unit)
         watched = undefined
-        await abortable(this.retained.stopUnclaimed(task.service), signal, 'start')
+        await abortable(
+          this.retained.stopUnclaimed(({ service }) => service === task.service),
+          signal,
+          'start',
+        )
         await this.data.awaitPredecessors(task, signal)
         await this.#uploadedFiles.beforeStart(task, id(), signal)
         await this.#networks.bridges.beforeStart(task, signal)

@@ -12,7 +12,7 @@ import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { rename } from '../../../base/storage/busy-files.js'
 import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
-import { makePrivate, restoreAfterLogout } from '../process/private-dir.js'
+import { isOurs, makePrivate, restoreAfterLogout } from '../process/private-dir.js'
 import { isTmpfs } from '../process/task-files.js'
 import { hasOnlyInternalNetworks, type ResolvConf, resolvConfPath } from './network/resolv-conf.js'
 
@@ -74,7 +74,7 @@ export class PayloadFiles {
   moveInto(task: string, written: WrittenFiles, container: Dockerode.ContainerInspectInfo): Promise<WrittenFiles> {
     return this.#serially(async () => {
       if (written.dir === undefined) return written
-      const dir = this.adopt(task, container)
+      const dir = this.#adopt(task, container)
       // The container has no secret or config, and keeps the engine's resolv.conf.
       if (dir === undefined && written.files.every((file) => basename(file) === basename(resolvConfPath))) return written
       if (dir === undefined) throw new Error(`its secrets and configs were mounted from another directory than ${this.#root}`)
@@ -91,8 +91,16 @@ export class PayloadFiles {
     })
   }
 
+  /** Takes charge of the files of a container that has outlived the peer. */
+  async recover(task: string, container: Dockerode.ContainerInspectInfo): Promise<void> {
+    const dir = this.#adopt(task, container)
+    if (dir === undefined || !isOurs(dir)) return
+    const files = (await readdir(dir).catch(() => [])).map((name) => join(dir, name))
+    this.#watchFiles(dir, files, [])
+  }
+
   /** Makes the directory of a container's files the task's, and returns it. The files are the container's last mounts. */
-  adopt(task: string, { HostConfig }: Dockerode.ContainerInspectInfo): string | undefined {
+  #adopt(task: string, { HostConfig }: Dockerode.ContainerInspectInfo): string | undefined {
     const dir = dirname(HostConfig.Mounts?.at(-1)?.Source ?? '')
     if (dir !== join(this.#root, basename(dir)) || !basename(dir).startsWith(this.#prefix)) return undefined
     this.#currentOwners.set(dir, digest(task))

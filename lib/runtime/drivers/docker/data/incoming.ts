@@ -57,7 +57,7 @@ export class IncomingTransfer extends TransferSession {
     const { host, engine } = this.deps
     // Ask the current leader, because the order may have come from a former one.
     if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
-    await this.deps.retained?.stopUnclaimed()
+    await this.stopUnclaimedUsers()
     const findStarted = await watchStoppedWriters(engine, this.places)
     const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
     if (user !== undefined)

@@ -52,6 +52,14 @@ export async function containersAt(engine: Engine, locations: readonly DataPlace
   )
 }
 
+/** The running and paused containers that mount one of the locations, something in it, or a directory around it. */
+export async function containersReaching(engine: Engine, locations: readonly DataPlace[]) {
+  const reaches = ({ Name, Source }: Dockerode.ContainerInfo['Mounts'][number], path = posix.resolve('/', Source)): boolean =>
+    locations.some(({ source }) => (volumeAt(source) ? Name === source : isWithin(path, source) || isWithin(source, path)))
+  const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json')
+  return running.filter(({ Mounts }) => Mounts?.some((mount) => reaches(mount)))
+}
+
 /**
  * Notes the stopped containers that could write the locations. The returned function names one that has been started since, even
  * if it has stopped again.

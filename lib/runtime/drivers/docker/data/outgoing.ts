@@ -119,9 +119,9 @@ export class OutgoingTransfer extends TransferSession {
     await check()
   }
 
-  /** Stops the containers that run without a task. Returns the check that no container has written during the pass. */
+  /** Stops the data's users that run without a task. Returns the check that no container has written during the pass. */
   async #watchWriters(stillness: Stillness): Promise<() => Promise<void>> {
-    await this.deps.retained?.stopUnclaimed()
+    await this.stopUnclaimedUsers()
     const findStarted = stillness === 'running' ? undefined : await watchStoppedWriters(this.deps.engine, this.places)
     return async () => {
       await this.#rejectActiveWriters(stillness)

@@ -7,10 +7,14 @@ import { anySignal } from '../../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
+import { containersReaching, nameOf } from './locations.js'
 import { DataMover, type MoverDeps } from './mover.js'
 
 export interface DataSessionDeps extends MoverDeps {
-  readonly retained?: { freeVolume(name: string): Promise<void>; stopUnclaimed(): Promise<void> }
+  readonly retained?: {
+    freeVolume(name: string): Promise<void>
+    stopUnclaimed(isConcerned: (container: { readonly name: string }) => boolean): Promise<void>
+  }
   readonly host: DataHost
   /** The peer's own directory, which must never be moved. */
   readonly dir: string | undefined
@@ -70,6 +74,14 @@ export class TransferSession {
       this.#commands--
       this.touch()
     }
+  }
+
+  /** Stops the containers that run without a task, as after `docker start`, if they can reach the data. */
+  async stopUnclaimedUsers(): Promise<void> {
+    const { retained, engine } = this.deps
+    if (retained === undefined) return
+    const users = (await containersReaching(engine, this.places)).map(nameOf)
+    await retained.stopUnclaimed(({ name }) => users.includes(name))
   }
 
   /** Makes the handlers available to the other side, and returns the address and ticket with which it can call them. */

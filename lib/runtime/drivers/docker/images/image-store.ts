@@ -4,6 +4,7 @@
  *
  * A namespace other than `default` may only use an image that was lent to it, which means tagged with a name of that namespace.
  */
+
 import { tmpdir } from 'node:os'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../../base/async/abort.js'
@@ -22,6 +23,7 @@ import type { HolderContainers } from '../data/holders.js'
 import type { EngineDisk } from '../disk/engine-disk.js'
 import type { Engine } from '../engine.js'
 import { listContainers } from '../host/list-containers.js'
+import { describeOtherNodes } from '../host/other-nodes.js'
 import { surveyHost } from '../host/survey-host.js'
 import { inspectData } from '../inspect-data.js'
 import type { RetainedContainers } from '../reuse/retained-containers.js'
@@ -141,7 +143,10 @@ export class DockerStore implements EngineStore {
     listSlotVolumes: async (_params, signal) => listSlotVolumes(this.#engine(), this.#host.cluster, signal),
     removeVolume: async ({ name }, signal) => {
       await this.#driver().retained.freeVolume(name)
-      return await removeVolume(this.#engine(), name, signal)
+      return await removeVolume(this.#engine(), name, signal).catch(async (error: SkeinError<'ERR_SKEIN_PRECONDITION'>) => {
+        const users = await describeOtherNodes(this.#engine(), this.#host.node, name).catch(() => undefined)
+        throw users === undefined ? error : new SkeinError(error.code, `volume ${name} is in use. ${users}`, error.detail)
+      })
     },
   }
 

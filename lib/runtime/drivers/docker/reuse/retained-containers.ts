@@ -224,10 +224,8 @@ export class RetainedContainers {
   }
 
   /** Stops the containers that run without a task, as after `docker start`. If there are none, it makes at most one request. */
-  async stopUnclaimed(service?: string): Promise<void> {
-    const unclaimed = this.ledger.all.filter(
-      (each) => each.service === (service ?? each.service) && !this.ledger.released(each.name),
-    )
+  async stopUnclaimed(isConcerned = (_container: Pick<ContainerRecord, 'name' | 'service'>) => true): Promise<void> {
+    const unclaimed = this.ledger.all.filter((each) => isConcerned(each) && !this.ledger.released(each.name))
     if (unclaimed.length === 0) return
     const query = { filters: ofNode(this.#parts.node) }
     const listed = await this.#parts.engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })

@@ -157,7 +157,7 @@ t.test('a container that is started by hand is stopped, and reported until a tas
   startByHand()
   const { retained, run, exit } = await host.startPeer()
   const stateAfterCheck = async (only?: string) => {
-    await retained.stopUnclaimed(only)
+    await retained.stopUnclaimed((each) => each.service === (only ?? each.service))
     return [host.containers.get(nameOf(1))?.Running, ...retained.ledger.setAside().map(({ reason }) => reason)]
   }
   t.strictSame(await stateAfterCheck('other'), [true])
