@@ -19,7 +19,9 @@ const base = {
   deploy: { update_config: { monitor: '1s' } },
 }
 
-/** The inline driver stamps its lines with the real time, which `up` compares with its own. */
+// The inline driver stamps its lines with the real time. A node's clock must not lag behind that, as virtual time could.
+await pass(3_600_000)
+/** `up` compares the time of a line with its own. */
 const cliClock: Clock = {
   now: () => clock.now(),
   after: (...args) => clock.after(...args),
