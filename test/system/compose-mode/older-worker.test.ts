@@ -2,8 +2,10 @@
  * Tests that an update cannot start a database without its data on a worker of an earlier release, which does not ask the leader
  * about an image without a VOLUME. It uses real Docker engines in a sandbox (the lab). The images are variants of busybox.
  */
+import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { connect } from '../../../lib/index.js'
 import { lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
@@ -28,11 +30,13 @@ for (const release of ['0.7.0', '0.8.0'] as const)
     async (t) => {
       const dir = lab.dir()
       unpack(releaseArchive(release), dir)
+      symlinkSync(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(dir, 'node_modules'))
       const [first, second] = [await lab.addMachine().startEngine(), await lab.addMachine().startEngine()]
       const manager = await upInLab(first, 'm')
+      t.teardown(() => manager.end('SIGKILL'))
       const worker = await upInLab(second, 'old', ['--join', manager.invite?.worker ?? ''], join(dir, 'dist/npm/cli.js'))
       const client = await connect(manager.invite?.manager ?? '')
-      t.teardown(() => Promise.all([client.stop(), worker.end('SIGKILL'), manager.end('SIGKILL')]))
+      t.teardown(() => Promise.all([client.stop(), worker.end('SIGKILL')]))
       const deploy = (tag: string, more = {}) => {
         const task = { image: imageOf(tag), command: ['sleep', '9999'], stopGraceMs: 0 }
         const placement = { constraints: ['node.name == old'] }

@@ -98,12 +98,13 @@ t.test('a deploy warns when a new build restarts a service with data', { timeout
 
 t.test("a new node names a former node's containers, also when they keep a volume from being deleted", { timeout }, async (t) => {
   const { run, attempt } = projectOf('former', { db: { ...server, volumes: ['data:/data'] } }, { volumes: { data: {} } })
-  await run('skein compose up -d')
+  await run('skein compose up -d; skein compose stop')
   const { id } = host.peer
   await host.restartPeer(() => rmSync(`${engine.dir}/h1`, { recursive: true }))
   const warning = /containers of another skein node.*former_db.*(docker rm --force \$\(.*?\))/
   const [, remedy = ''] = await eventually('it warns', () => warning.exec(host.peer.stderr()) ?? undefined)
   t.match(remedy, id)
+  await run('skein compose up -d; skein compose down')
   const removal = await attempt('skein volume rm former_data')
   t.match([removal.code, removal.text], [1, warning])
   await run(`${remedy}; skein volume rm former_data`)
