@@ -1,6 +1,8 @@
 /** Tests what Docker's own commands do to a stack's containers and images, on a real engine. `system/chores` has more of them. */
-import { existsSync, rmSync } from 'node:fs'
+
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import t from 'tap'
+import { driverDirOf } from '../../../lib/runtime/drivers/driver-dir.js'
 import { eventually } from '../../support/engine.js'
 import { LabHost } from './lab-host.js'
 import { engine, projectOf, timeout } from './one-host.js'
@@ -42,7 +44,9 @@ t.test('a task follows its container to a new address, and a stop or pause is re
   await host.restartPeer(() => host.peer.end('SIGKILL'))
   t.ok((await engine.docker.getContainer(id).inspect()).State.Paused, 'a restarted peer leaves it paused')
   await statusHas(/paused/)
-  await run(`docker unpause ${id}`)
+  // A peer that is killed during a snapshot, together with its watchdog, leaves this record.
+  const record = { socket: engine.socket, tasks: [{ container: id, networks: [], isPaused: true }] }
+  await host.restartPeer(() => writeFileSync(`${driverDirOf(`${engine.dir}/h1`, 'docker')}/guarded.json`, JSON.stringify(record)))
   await statusHas(/problems.*none/)
 
   await run(`docker stop ${client}`)
