@@ -104,6 +104,7 @@ const named = {
     'system/rooms-example',
     'examples/rooms-stop',
     'system/bullmq/',
+    'system/routed/device',
     'system/routed/etcd',
     'system/routed/faults',
     'system/routed/mtu',

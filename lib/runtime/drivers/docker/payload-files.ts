@@ -12,7 +12,7 @@ import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { chmod, chown, mkdir, mkdtemp, rename, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
 import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
-import { makePrivate, restoreAfterLogout } from '../process/private-dir.js'
+import { isOurs, makePrivate, restoreAfterLogout } from '../process/private-dir.js'
 import { isTmpfs } from '../process/task-files.js'
 
 /** Where Docker puts a relative target. */
@@ -80,7 +80,7 @@ export class PayloadFiles {
   moveInto(task: Assigned, written: WrittenFiles, container: Dockerode.ContainerInspectInfo): Promise<WrittenFiles> {
     return this.#serially(async () => {
       if (written.dir === undefined) return written
-      const dir = this.adopt(task.id, container)
+      const dir = this.#adopt(task.id, container)
       // A container can do without its other files.
       if (dir === undefined && payloadFilesOf(task).length === 0) return written
       if (dir === undefined) throw new Error(`its secrets and configs were mounted from another directory than ${this.#root}`)
@@ -97,8 +97,16 @@ export class PayloadFiles {
     })
   }
 
+  /** Takes charge of the files of a container that has outlived the peer. */
+  async recover(task: string, container: Dockerode.ContainerInspectInfo): Promise<void> {
+    const dir = this.#adopt(task, container)
+    if (dir === undefined || !isOurs(dir)) return
+    const files = (await readdir(dir).catch(() => [])).map((name) => join(dir, name))
+    this.#watchFiles(dir, files, [])
+  }
+
   /** Makes the directory of a container's files the task's, and returns it. The files are the container's last mounts. */
-  adopt(task: string, { HostConfig }: Dockerode.ContainerInspectInfo): string | undefined {
+  #adopt(task: string, { HostConfig }: Dockerode.ContainerInspectInfo): string | undefined {
     const dir = dirname(HostConfig.Mounts?.at(-1)?.Source ?? '')
     if (dir !== join(this.#root, basename(dir)) || !basename(dir).startsWith(this.#prefix)) return undefined
     this.#currentOwners.set(dir, digest(task))
