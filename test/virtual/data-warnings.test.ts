@@ -3,6 +3,7 @@
  * API, `volumes.copy` takes a snapshot, and a "run" is one off-site backup. A `FileHost` is a fake Docker engine whose volumes
  * are real directories. `pass(ms)` advances virtual time.
  */
+import { once } from 'node:events'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -272,9 +273,33 @@ t.test('a test restore counts the waiting queue jobs before a service starts', a
   t.match((await restoreRun({ ...source, dir, rehearse: true }))?.warnings, [/\(2 in mail\).*skein queue pause/])
   const peer = await startPeer(t, { dir, listen: '127.0.0.1:0' })
   const skein = await cliFor(t, peer)
-  t.match(await skein('rehearsal start app app'), { code: 0, err: /^warning: [^\n]*2 in mail[^\n]*\n$/ })
+  t.match(await skein('rehearsal start --detach app app'), { code: 0, err: /^warning: [^\n]*2 in mail[^\n]*\n$/ })
   await skein('queue pause mail')
-  t.match(await skein('rehearsal start app'), { code: 0, err: /^$/ })
+  t.match(await skein('rehearsal start --detach app'), { code: 0, err: /^$/ })
+})
+
+t.test('a test restore waits for the services that it starts, and lists no failure of the old cluster', async (t) => {
+  const functions = {
+    serve: ({ signal }: { signal: AbortSignal }) => once(signal, 'abort'),
+    crash: () => Promise.reject(new Error()),
+  }
+  const drivers = () => [inlineDriver({ functions })]
+  const [source, dir] = [{ url: pathToFileURL(freshDir(t)).href, passphrase }, freshDir(t)]
+  const [old, task] = [await startPeer(t, { drivers: drivers() }), { driver: 'inline', command: ['serve'] }]
+  await old.services.create({ name: 'db', task }, { wait: true })
+  await old.services.create({ name: 'web', task, dependsOn: ['db'] }, { wait: true })
+  await t.rejects(old.services.update('db', (spec) => ({ ...spec, task: { ...task, command: ['crash'] } }), { wait: true }))
+  const titles = async (peer: typeof old) => (await peer.problems()).items.map(({ title }) => title).join()
+  await eventually('the failure is listed', async () => (await titles(old)).includes('rolled back'))
+  await old.backups.run(source)
+  await restoreRun({ ...source, dir, rehearse: true })
+  const peer = await startPeer(t, { dir, listen: '127.0.0.1:0', drivers: drivers() })
+  const skein = await cliFor(t, peer)
+  t.match(await skein('rehearsal start web'), { code: 0, err: /not waiting.*skein rehearsal start db/ })
+  t.match(await skein('rehearsal start db web'), { code: 0 })
+  t.match((await peer.services.list()).items, [{ running: 1 }, { running: 1 }])
+  await pass(60_000)
+  t.notMatch(await titles(peer), 'rolled back')
 })
 
 t.test("a backup through a namespace's handle says that it holds all namespaces", async (t) => {

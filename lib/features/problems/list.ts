@@ -163,6 +163,10 @@ function withFlag(text: string, { scope }: DatedProblem): string {
   return withNamespaceFlag(text, inNamespace(scope)?.namespace)
 }
 
+/** Leaves out a command that does not fit, because a part of one could be run by mistake. */
 export function truncateText(text: string, charsMax: number): string {
-  return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).toWellFormed()}…`
+  if (text.length <= charsMax) return text
+  const start = text.slice(0, charsMax - 1).toWellFormed()
+  const cutsCommand = start.split('`').length % 2 === 0
+  return `${cutsCommand ? start.replace(/`skein [^`]*$/, '') : start}…`
 }

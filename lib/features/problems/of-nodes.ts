@@ -78,7 +78,7 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
       ...common,
       title: `${subject} is locked out: its certificate has expired`,
       detail: `it expired on ${new Date(expiredMs).toISOString().slice(0, 10)}; the node keeps its id, labels and volumes`,
-      remedy: `${lockedOutRemedy}; if the host is permanently lost, run skein node rm ${name}`,
+      remedy: `${lockedOutRemedy}; ${removalRemedy(name)}`,
       sinceMs: stateAtMs,
       isOnlyCause: isRetired(node),
     }
@@ -93,10 +93,7 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
   const diskError = context.diskError?.(id)
   const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
-  const remedy =
-    state === 'down'
-      ? `${bringBack}; if the host is permanently lost, run skein node rm ${name}`
-      : `check the peer, the host and the network of ${name}`
+  const remedy = state === 'down' ? `${bringBack}; ${removalRemedy(name)}` : `check the peer, the host and the network of ${name}`
   return {
     ...common,
     ...(isQuorumAtRisk && { severity: 'critical' }),
@@ -120,6 +117,11 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
     isOnlyCause: isRetired(node),
     isLive: isSilent,
   }
+}
+
+/** `skein node rm` would leave a server in its context, and promote no worker in place of a manager. */
+function removalRemedy(name: string): string {
+  return `if the host is permanently lost, run skein server rm ${name}, or skein node rm ${name} unless skein server added it`
 }
 
 function stalledDiskProblem({ view, load, quorum, voterIds = [], isSilent }: ProblemContext, node: Node) {

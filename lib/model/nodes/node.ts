@@ -174,3 +174,6 @@ export const lockedOutRemedy =
 export function isEphemeralWorker({ isEphemeral, role, becoming }: Pick<Node, 'isEphemeral' | 'role' | 'becoming'>): boolean {
   return isEphemeral === true && role === 'worker' && becoming === undefined
 }
+
+/** A host that has been off for longer is not rebooting. */
+export const rebootMs = 300_000

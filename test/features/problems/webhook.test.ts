@@ -189,6 +189,15 @@ t.test('a task’s output cannot inject chat markup, and a long message is trunc
   t.same([events.length, events[0].problem.detail], [50, detail])
 })
 
+t.test('a command in a long message is whole, or left out', async (t) => {
+  const command = '`skein volume restore shop_data --from URL --run 2027-01-01T00-00-00Z`'
+  const change = { type: 'began', problem: problem('a', { detail: `${'x'.repeat(330)} ${command} restores it` }) } as const
+  const textOf = (count: number) =>
+    JSON.parse(messageOfChanges(Array(count).fill(change), { cluster: 'c', manager: 'm1', wallMs: 0 })).text
+  t.match(textOf(3), command)
+  t.notMatch(textOf(10), 'skein volume')
+})
+
 t.test(
   'a problem that closes without recovering is sent with its reason and no check mark, and otherwise the same fields',
   async (t) => {

@@ -3,6 +3,7 @@
  * valuable first.
  */
 
+import { rebootMs } from '../../../model/nodes/node.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
@@ -31,9 +32,6 @@ export const taskTier = {
   canary: 3,
   good: 4,
 } as const
-
-/** A host that has been off for longer is not rebooting. */
-const rebootMs = 300_000
 
 /** An instance is valid for one plan. */
 export class TaskRanking {

@@ -2,8 +2,10 @@
  * Stores off-site backups in a directory (a `file:` URL), with one file per object. The directory's parents are never created, so
  * a missing mount usually causes an error.
  */
+
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
+import { userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
 import { abortable } from '../../../base/async/abort.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
@@ -102,5 +104,15 @@ function ignoreErrorCode(code: string): (error: unknown) => undefined {
 function reasonOf(code: unknown): string {
   if (code === 'ENOSPC' || code === 'EDQUOT') return `${targetFullMessage} (${code})`
   if (code === 'ENOENT' || code === 'ENOTDIR') return 'there is no such directory; create it, or mount it'
-  return `the directory cannot be used (${String(code)}); check its mount, and that this user may read and write there`
+  return `the directory cannot be used (${String(code)}); check its mount, and that ${ownUser()} may read and write there`
+}
+
+/** A peer often runs as another user than the one who types the command. */
+function ownUser(): string {
+  try {
+    return `the user ${userInfo().username}`
+  } catch {
+    // A container's user may have no name.
+    return `the user with the id ${process.getuid?.()}`
+  }
 }

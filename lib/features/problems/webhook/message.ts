@@ -14,11 +14,12 @@ export interface WebhookSender {
 
 /** Chat programs cut or refuse long messages. `events` has all changes. */
 const linesMax = 10
-const lineCharsMax = 380
+const textCharsMax = 3_800
 
 export function messageOfChanges(changes: readonly EpisodeChange[], sender: WebhookSender): string {
   const more = changes.length > linesMax ? [`and ${changes.length - linesMax} more; see skein status`] : []
-  const lines = [...changes.slice(0, linesMax).map(lineOf), ...more]
+  const shown = changes.slice(0, linesMax)
+  const lines = [...shown.map((change) => lineOf(change, Math.floor(textCharsMax / Math.max(2, shown.length)))), ...more]
   return bodyOf(
     lines,
     changes.map((change) => eventOf(change, sender)),
@@ -35,14 +36,15 @@ function bodyOf(lines: readonly string[], events: readonly object[], { cluster, 
   return JSON.stringify({ text, cluster, manager, sentAt: new Date(wallMs), events })
 }
 
-function lineOf(change: EpisodeChange): string {
+function lineOf(change: EpisodeChange, charsMax: number): string {
   if (change.type === 'ended')
     return change.reason === undefined
       ? `✅ Ended: ${change.notice.title}`
       : `⚪ Closed: ${change.notice.title} (${change.reason})`
   const { severity, title, detail, remedy } = change.problem
   const head = `${severity === 'critical' ? '🔴 Critical' : '🟡 Warning'}: ${title}${detail && `: ${detail}`}`
-  return `${truncateText(head, lineCharsMax - Math.min(remedy.length, lineCharsMax / 2))} → ${truncateText(remedy, lineCharsMax / 2)}`
+  const advice = truncateText(remedy, Math.max(Math.floor(charsMax / 2), charsMax - head.length))
+  return `${truncateText(head, charsMax - advice.length)} → ${advice}`
 }
 
 function eventOf(change: EpisodeChange, { wallMs }: WebhookSender): object {

@@ -7,6 +7,7 @@ import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'
 import { bindCommand, describeData, shellName, waitsForData } from '../../../model/data/volume.js'
 import { unknownNode } from '../../../model/legacy-text/markers.js'
+import { rebootMs } from '../../../model/nodes/node.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { newestBackupOf, restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
@@ -48,7 +49,10 @@ export function ownerNodesHint(view: StoreView, task: Task, reason: string): str
  */
 export function restoreHint(view: StoreView, task: Task, nowMs: number): string {
   for (const { volume, node } of volumeOwnersOfTask(view, task)) {
-    const isDown = (view.node(node)?.state ?? 'down') === 'down'
+    const { state = 'down', shutdownAtMs = Number.NEGATIVE_INFINITY } = view.node(node) ?? {}
+    const isDown = state === 'down'
+    // The data of a rebooting host is about to return, and a restore would replace it with older data.
+    if (isDown && nowMs < shutdownAtMs + rebootMs) continue
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
     const source = [...view.dataCopies()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')

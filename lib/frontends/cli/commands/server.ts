@@ -152,7 +152,7 @@ function settingsOf({ deps }: CliSession, flags: InstallFlags): ServerSettings {
 export function serverOptions(
   session: CliSession,
   flags: ServerFlags,
-  { isAdding = false } = {},
+  { isAdding = false, keepsCurrent = false } = {},
 ): ChangeOptions & { readonly context: ServerContext | undefined } {
   const { deps, options, output, signal } = session
   const { contexts } = readContexts(deps)
@@ -186,14 +186,16 @@ export function serverOptions(
     if (JSON.stringify(before) === JSON.stringify(after)) return
     await changeContexts(deps, (all) => {
       const others = all.contexts.filter((each) => each.name !== name)
-      const current = connect === '' && all.current === name ? undefined : before === undefined ? name : all.current
+      const current =
+        connect === '' && all.current === name ? undefined : before === undefined && !keepsCurrent ? name : all.current
       return { ...all, current, contexts: connect === '' ? others : [...others, after] }
     })
-    if (before === undefined || connect === '')
-      output.print(`context ${name} is ${connect === '' ? 'removed' : 'stored, and in use'}`)
+    const stays = keepsCurrent ? `stored; use it with --context ${name}` : 'stored, and in use'
+    if (before === undefined || connect === '') output.print(`context ${name} is ${connect === '' ? 'removed' : stays}`)
   }
   const isCreated = isAdding && connect === undefined
-  const where = isCreated ? `, and put the new context ${name} in use` : stored ? ` (context ${name})` : ''
+  const creation = keepsCurrent ? `, and store the new context ${name}` : `, and put the new context ${name} in use`
+  const where = isCreated ? creation : stored ? ` (context ${name})` : ''
   return {
     context: connect === undefined ? undefined : { connect, targets: stored?.ssh?.targets ?? [], nodes: stored?.ssh?.nodes },
     sshConfig,
@@ -242,24 +244,24 @@ function installOptions(session: CliSession, flags: InstallFlags) {
 }
 
 async function addAll(session: CliSession, targets: readonly string[], input: InstallFlags & RestoreFlags): Promise<ExitCode> {
-  const restore = await restoreOf(session, input)
-  const flags = restore ? withRestoreContext(session, targets, input) : input
-  const options = serverOptions(session, flags, { isAdding: true })
+  const flags = input.restore === undefined ? input : withRestoreContext(session, targets, input)
+  const restore = await restoreOf(session, input, flags.newContext)
+  const options = serverOptions(session, flags, { isAdding: true, keepsCurrent: restore?.rehearse === true })
   // A repeated command may name its own context again, but no other cluster's.
   if (flags.newContext !== undefined && options.context?.targets.some((target) => targets.includes(target)) === false)
     throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)
   const change = await (await importInstaller()).addServers({ ...installOptions(session, flags), ...options, targets, restore })
   const done = restore
-    ? 'the data is restored; skein status shows which services still have to start, and scheduled backups wait for skein backups resume'
+    ? `the data is restored; skein status${restore.rehearse ? ` --context ${flags.newContext}` : ''} shows which services still have to start, and scheduled backups wait for skein backups resume`
     : 'the servers are ready; skein deploy runs your stack on them'
   return printServerChange(session, change, flags, done)
 }
 
-async function restoreOf(session: CliSession, flags: RestoreFlags) {
+async function restoreOf(session: CliSession, flags: RestoreFlags, context: string | undefined) {
   const { deps, output } = session
   const target = targetOf(deps, flags)
   if (target === undefined) return undefined
-  output.print(cautionOf(flags.rehearse === true))
+  output.print(cautionOf(flags.rehearse === true, context))
   const onProgress = rebuildPrinter(deps, (line) => output.print(line))
   const { run, rehearse, skipCompletedJobs } = flags
   return { ...target, passphrase: await passphraseOf(session), run, rehearse, skipCompletedJobs, onProgress }

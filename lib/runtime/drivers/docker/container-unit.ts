@@ -26,7 +26,7 @@ import { containerUsage } from './container-usage.js'
 import { type Engine, ignoreStatuses } from './engine.js'
 import { execIn } from './exec.js'
 import { awaitOutsideStart } from './interruptions/outside-stop.js'
-import { endedWithHost } from './network/host-end.js'
+import { endedWithHost, hostEndText } from './network/host-end.js'
 import { retryIfPruned } from './prunes.js'
 import type { ContainerEndReason, ContainerRun } from './reuse/rules.js'
 import { runOf } from './reuse/stopped-container.js'
@@ -350,7 +350,8 @@ export class ContainerUnit implements Unit {
   async #afterExit(found: Inspected): Promise<UnitEnd | Inspected> {
     const [{ engine, entered }, { signal }, { ExitCode: code, StartedAt }] = [this.#parts, this.#stopping, found.State]
     const isOurs = this.#isSignalled || this.#evictionReason !== undefined
-    if (!isOurs && (await this.#disk.unlessStalled(endedWithHost(engine, found.State)))) return { code, why: engineLost }
+    if (!isOurs && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
+      return { code, why: hostEndText(found.State) }
     const onWait = (): void => {
       entered('starting') // another container may get its address meanwhile
       this.#onOutsideChange?.('its program has exited')
@@ -396,7 +397,7 @@ export class ContainerUnit implements Unit {
     const { memoryBytes } = this.#parts.task.spec.limit
     const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
     if (code !== 0 && OOMKilled) return { code, why: `${driverPhrases.outOfMemory} and was killed${limit}` }
-    const advice = code === 0 ? undefined : this.#parts.adviceOn(runOf(this.#ending, found))
+    const advice = this.#parts.adviceOn(runOf(this.#ending, found))
     if (advice !== undefined) return { code, why: `${legacyTaskText({ code: 'exited', exitCode: code })}; ${advice}` }
     // The kernel's notice can reach the engine after the exit.
     return code === killedCode && limit !== '' && !this.#stopping.signal.aborted

@@ -11,7 +11,7 @@ import { endedWithNode } from '../../../../lib/model/tasks/task.js'
 import { taskStatus } from '../../../../lib/model/tasks/task-status.js'
 import { stateAfterStep } from '../../../../lib/runtime/agent/task-states.js'
 import { markOf } from '../../../../lib/runtime/drivers/docker/inspect-data.js'
-import { endedBeforeEngineStart } from '../../../../lib/runtime/drivers/docker/network/host-end.js'
+import { endedBeforeEngineStart, hostEndText } from '../../../../lib/runtime/drivers/docker/network/host-end.js'
 import { chooseVolumes } from '../../../../lib/runtime/drivers/docker/slot-volumes.js'
 import { engineMounts } from '../../../../lib/runtime/drivers/docker/volume-mounts.js'
 
@@ -28,6 +28,12 @@ t.test('a container ended with its engine only if it began under an earlier one 
   ] as const
   for (const [name, started, finished, ExitCode, expected] of cases)
     t.equal(endedBeforeEngineStart({ StartedAt: at(started), FinishedAt: at(finished), ExitCode }, 100_000), expected, name)
+})
+
+t.test('the end of a container from before the boot is blamed on the host', async (t) => {
+  const reasonOf = (started: number) => parseTaskText(hostEndText({ StartedAt: at(started) }, 100_000))
+  t.strictSame(reasonOf(10), { code: 'engine-lost', detail: 'the host has rebooted or lost power' })
+  t.strictSame(reasonOf(110), { code: 'engine-lost', detail: '' })
 })
 
 t.test('exit code 0 during an engine shutdown fails the task, but does not count towards its restart limit', async (t) => {

@@ -8,6 +8,7 @@ import { isSkeinError } from '../../../../base/errors.js'
 import { commandText } from '../../../../base/text/command-text.js'
 import { shellName } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
+import { resolveDependency } from '../../../../model/spec/order.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { RebuildEvent, VolumePlacement } from '../../../../protocol/contract/data/rebuild.js'
@@ -16,6 +17,8 @@ import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { amountText } from '../../print/transfer-progress.js'
 import type { CliSession } from '../../session.js'
+import { hasEnded } from '../compose/deployed.js'
+import { showWait, type WaitFlags } from '../services/service-wait.js'
 import { targetAt } from './backups.js'
 
 export interface RestoreFlags {
@@ -49,9 +52,11 @@ export function targetOf(deps: CliDeps, { restore: url, run, rehearse, skipCompl
   return url === undefined ? undefined : targetAt(deps, url)
 }
 
-export function cautionOf(isRehearsal: boolean): string {
+/** @param context The test cluster's context, if it has one. */
+export function cautionOf(isRehearsal: boolean, context?: string): string {
+  const command = `skein rehearsal start SERVICE${context === undefined ? '' : ` --context ${context}`}`
   return isRehearsal
-    ? 'this is a test restore: services, schedules, ACME and the webhook stay paused; `skein rehearsal start SERVICE` starts one service, which then runs its queue jobs and cron jobs with its real secrets'
+    ? `this is a test restore: services, schedules, ACME and the webhook stay paused; \`${command}\` starts one service, which then runs its queue jobs and cron jobs with its real secrets`
     : 'the old cluster must be stopped, or both run its services and schedules; --rehearse runs a test restore alongside it'
 }
 
@@ -89,8 +94,12 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
 export function addRehearsalCommands(program: Command, withSession: WithSession): void {
   const group = program.command('rehearsal').description('manage a test restore (a cluster restored with --rehearse)')
   addSharedOptions(
-    group.command('start <service...>').description('start the given services so that you can check their data'),
-  ).action(withSession(start))
+    group
+      .command('start <service...>')
+      .description('start the given services so that you can check their data, and wait until they run'),
+  )
+    .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
+    .action(withSession(start))
   addSharedOptions(
     group
       .command('end')
@@ -98,7 +107,7 @@ export function addRehearsalCommands(program: Command, withSession: WithSession)
   ).action(withSession(end))
 }
 
-async function start(session: CliSession, services: readonly string[]): Promise<ExitCode> {
+async function start(session: CliSession, services: readonly string[], { detach }: WaitFlags): Promise<ExitCode> {
   const { rebuild } = await session.cluster()
   let lastPrinted = ''
   const onWarning = (text: string): void => {
@@ -106,8 +115,23 @@ async function start(session: CliSession, services: readonly string[]): Promise<
     lastPrinted = text
   }
   for (const service of services) await rebuild.start(service, { ...session.call, onWarning })
-  session.output.value({ services }, `✔ may run now: ${services.join(', ')}`, services)
+  const isRunning = !detach && (await awaitStarted(session, services))
+  session.output.value({ services }, `✔ ${isRunning ? 'started' : 'may run now'}: ${services.join(', ')}`, services)
   return exitCodes.done
+}
+
+/** Resolves with false instead of waiting for a dependency that only another `rehearsal start` can start. */
+async function awaitStarted(session: CliSession, refs: readonly string[]): Promise<boolean> {
+  const { services } = await session.cluster()
+  const started = await Promise.all(refs.map((ref) => services.get(ref, session.call)))
+  const needed = started.flatMap(({ spec }) => spec.dependsOn?.map((each) => resolveDependency(each).service) ?? [])
+  const idle = (await services.list({}, session.call)).items
+    .filter((each) => needed.includes(each.name) && each.running === 0 && !hasEnded(each))
+    .flatMap(({ id, name }) => (started.some((each) => each.id === id) ? [] : name))
+  if (idle.length > 0)
+    session.output.warn(`not waiting, because a dependency does not run; use skein rehearsal start ${idle.join(' ')}`)
+  else await showWait(session, started, 'deploy')
+  return idle.length === 0
 }
 
 async function end(session: CliSession): Promise<ExitCode> {

@@ -112,7 +112,7 @@ async function copyIn(copy: Copy): Promise<void> {
     await tasks.writeArchive(ref, dir, archive, { signal })
   }
   if (!(await tasks.statPath(ref, written, { signal })).isMounted)
-    session.output.warn(`${printable(written)} is not in a volume, so a restart or a deploy loses the copy`)
+    session.output.warn(`${printable(written)} is not in a volume, so the copy is lost with this container, as in an update`)
 }
 
 async function statRemote({ session: { signal }, tasks, ref }: Copy, input: string, links: 'follow' | 'keep') {

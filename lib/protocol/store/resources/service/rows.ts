@@ -78,9 +78,11 @@ function saveService(
  * rewritten to use its name.
  */
 function restoreService(service: Service, restoring: RestoreRuleContext): Service {
-  const { spec, previous } = service
+  const { spec, previous, rollout } = service
+  // The new cluster has neither the node nor the log of an update that was rolled back, so it does not report that failure.
+  const dismissed = rollout?.phase === 'rolled-back' && { rollout: { ...rollout, isDismissed: true } }
   return withRaisedVersion(
-    { ...service, spec: withBuilderByName(spec), ...(previous && { previous: withBuilderByName(previous) }) },
+    { ...service, ...dismissed, spec: withBuilderByName(spec), ...(previous && { previous: withBuilderByName(previous) }) },
     restoring,
   )
 }

@@ -1,7 +1,9 @@
 /** Decides whether a container stopped because its Docker engine or its host shut down, or exited by itself. */
 import { stat } from 'node:fs/promises'
+import { uptime } from 'node:os'
 import type Dockerode from 'dockerode'
 import { isHostStopping } from '../../../../base/systemd.js'
+import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
 import { type Engine, statusOf } from '../engine.js'
 
 type Ended = Pick<Dockerode.ContainerInspectInfo['State'], 'StartedAt' | 'FinishedAt' | 'ExitCode'>
@@ -14,6 +16,12 @@ export async function endedWithHost(engine: Engine, state: Ended): Promise<boole
   // At a shutdown, systemd may signal the containers before it stops their engine and the peer.
   const [startedAtMs, isStopping] = await Promise.all([engineStartMs(engine), isHostStopping()])
   return isStopping || endedBeforeEngineStart(state, startedAtMs)
+}
+
+/** The reason of a task that has ended with its engine or its host. */
+export function hostEndText({ StartedAt }: Pick<Ended, 'StartedAt'>, bootedAtMs = Date.now() - uptime() * 1_000): string {
+  const detail = Date.parse(StartedAt) < bootedAtMs ? 'the host has rebooted or lost power' : ''
+  return legacyTaskText({ code: 'engine-lost', detail })
 }
 
 /**

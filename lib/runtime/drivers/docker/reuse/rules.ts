@@ -14,7 +14,7 @@ import type { Assigned } from '../../driver.js'
 import type { ContainerRecord, RunHistory } from './records.js'
 
 export const recreateAdvice =
-  'its container was started again with its files; `skein compose up -d --force-recreate` replaces it, and erases all files outside volumes'
+  'its container was started again with its files; if a leftover file is the cause, and not an edited secret or config, `skein compose up -d --force-recreate` replaces it, and erases all files outside volumes'
 
 /** The entry for a container's service in the leader's retention list. */
 export interface RetentionListing {
