@@ -31,10 +31,12 @@ export type { FileAccess } from './model/data/payload.js'
 export type { RestorePoint } from './model/data/restore-point.js'
 export type { PlaceKind } from './model/data/storage-locations.js'
 export type { RestoreLeg, TransferKind, TransferPhase } from './model/data/transfer.js'
+export type { UnnamedVolume } from './model/data/unnamed-volume.js'
 export type { VolumeBackup } from './model/data/volume-backup.js'
 export type { EventKind } from './model/event.js'
 export type { LevelObstacle } from './model/level.js'
 export type { HostProblem } from './model/nodes/host-problem.js'
+export type { LimitController } from './model/nodes/limit-controllers.js'
 export type { Availability, NodeDescription, NodeRole, NodeState, Software } from './model/nodes/node.js'
 export type { FindingReason, NodeFindingCode } from './model/reasons/finding.js'
 export type { HostReason } from './model/reasons/host.js'
@@ -54,7 +56,7 @@ export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskT
 export type { ReleaseOutcome } from './model/stacks/release.js'
 export type { ComposeDifference, StackMode } from './model/stacks/stack-mode.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/tasks/canary.js'
-export type { EngineContainer } from './model/tasks/engine-container.js'
+export type { ContainerProcesses, EngineContainer, SignalledContainer } from './model/tasks/engine-container.js'
 export type { RunState } from './model/tasks/job-run.js'
 export type { PlannedMove, Rebalance, RebalancePlan } from './model/tasks/rebalance.js'
 export type { RolloutPhase } from './model/tasks/rollout.js'
@@ -294,6 +296,7 @@ export type {
   DeployResult,
   FollowReleaseOptions,
   PlannedFiles,
+  PlannedRestart,
   PlanOptions,
   PreparedImage,
   RemovedStack,

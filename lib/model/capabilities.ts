@@ -158,6 +158,10 @@ export const capabilities = {
   releaseMessages: { level: 10, description: 'the message of a release' },
   memberGroups: { level: 10, description: 'stopping the members of clustered software one at a time' },
   routedMtus: { level: 10, description: 'deriving, probing and changing the MTU of a routed network' },
+  undoneBuilds: { level: 10, description: 'rollbacks that outlast any number of deploys without a build' },
+  restartsInPlace: { level: 10, description: 'restarts that keep the container of a routed service in Compose mode' },
+  containerSignals: { level: 10, description: '`skein compose kill` and `top`' },
+  unnamedVolumes: { level: 10, description: "warnings about data in Docker Compose's unnamed volumes" },
 } as const satisfies Record<string, CapabilityRow>
 
 export type Capability = keyof typeof capabilities

@@ -50,6 +50,7 @@ const coveredInCi = [
   'virtual/machine-deploys', // virtual/app-deploys
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention
+  'deploys/rollbacks', // virtual/intended-changes and deploys/endings
   'virtual/bug-report', // cluster/insight/bug-report
   'cluster/distance', // virtual/distance
   'system/traffic/git-push', // cluster/traffic/route-options

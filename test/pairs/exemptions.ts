@@ -25,6 +25,7 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'backups.unschedule',
     'backups.report',
   ],
+  'It reaches only the processes of containers. An exit is a crash, which the faults cover.': ['tasks.signal'],
   'They change only how long a snapshot or a backup is retained.': ['volumes.pin', 'backups.pin'],
   'They store images and files, which reach a service only through a deploy.': [
     'blobs.reserve',

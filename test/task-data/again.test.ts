@@ -32,6 +32,26 @@ t.test('redeploying a removed service warns about its retired volume, and prints
   )
 })
 
+t.test('down and up do not warn about a retired volume at a path that has had a named volume since', async (t) => {
+  await runScenario(
+    { kind: 'database', operation: 'remove', variant: 'plain' },
+    async ({ site, cluster: { stacks, services } }) => {
+      await services.remove('db', { wait: true })
+      await stacks.deploy(stackOf('shop'))
+      for (const { host, container } of site.running()) site.write(host, container, [markerFile, 'PG_VERSION'])
+      await stacks.remove('shop')
+      const pg = { image: 'registry.test/store:v1', volumes: ['data:/data'] }
+      const deploy = async () =>
+        JSON.stringify(
+          (await stacks.deploy({ name: 'shop', text: JSON.stringify({ services: { pg }, volumes: { data: {} } }) })).warnings,
+        )
+      t.match(await deploy(), 'before its removal')
+      await stacks.remove('shop', { keepHistory: true })
+      t.notMatch(await deploy(), 'before its removal')
+    },
+  )
+})
+
 t.test('a move fails if its target dies, and the replica starts elsewhere without the data', async (t) => {
   await runScenario(
     { kind: 'image', operation: 'move', variant: 'plain' },

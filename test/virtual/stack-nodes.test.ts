@@ -97,6 +97,8 @@ t.test('a move takes all data and files along, and neither a deploy nor a rollba
     before,
   )
   t.match(await client.stacks.move('shop', 'h2'), { from: 'h2', files: { length: 0 } })
+  const same = await client.stacks.deploy(projectIn(dir, { ...services, web: { ...services.web, environment: ['EDITION=2'] } }))
+  t.strictSame(same.updated, [], 'the move is no change of the files')
   await client.stacks.deploy(projectIn(dir, services))
   t.strictSame(await nodesOf(client), ['h2', 'h2', 'h2'], 'a deploy on the old node')
   h1.isCaller = false

@@ -1,6 +1,7 @@
 /** The client's `cluster.tasks` API, which inspects tasks, reads their logs, and runs commands in them. */
 
 import { withServiceRef } from '../../model/service-ref.js'
+import { parseSignal } from '../../model/tasks/signals.js'
 import { headOf, rejectUnknownOptions, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
@@ -24,6 +25,8 @@ export function tasksOver({ caller, call, logs }: ClientCalls): Tasks {
     why: (ref, o) => call('tasks.why', { ref }, o),
     addresses: (node, tasks, o) => call('tasks.addresses', { node, tasks }, o),
     containers: (ref, o) => call('tasks.containers', { ref }, o),
+    processes: (ref, o) => call('tasks.processes', { ref }, o),
+    signal: async (ref, signal, o) => await call('tasks.signal', { ref, signal: parseSignal(signal) }, o),
     logs: (ref, o, ...extra) => logs('tasks.logs', { task: ref }, o, extra),
     ...taskAccess({ caller, call }),
   }

@@ -7,7 +7,8 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import { callerName } from '../../control/manager/api/writer.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
-import { imageText, pinOf, type RetainedService } from '../../model/stacks/retained-service.js'
+import type { RejectedImage } from '../../model/stacks/release-run.js'
+import { imageText, pinOf } from '../../model/stacks/retained-service.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
@@ -16,8 +17,10 @@ import type { StackIdentity } from '../../protocol/store/resources/release/rows.
 import { anonymousPathsOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { anonymousTemplateOf } from '../volumes/slots/choice.js'
-import { lastGoodImagesOf, rejectedImagesOf } from './rejected-images.js'
+import { pendingImagesOf } from './prepared-images.js'
+import { fallbackImagesOf, rejectedImagesOf } from './rejected-images.js'
 import { finalReleaseResult } from './release-result.js'
+import { presentSpecsOf, undoneBuildsOf } from './undone-builds.js'
 
 export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps): Handlers<keyof typeof stackMemoryMethods> {
   const view = () => store.view()
@@ -48,16 +51,8 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
 function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemory {
   const [services, retained, releases] = [servicesOfStack(view, of), view.retainedServicesOf(of), view.releasesOf(of)]
   const removed = retained.flatMap((each) => each.removed ?? [])
-  const last = new Map([...removed, ...services.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
-  // `preparedOver` is the image that the service had at the time of the pull or build. If it now has neither that nor the
-  // prepared image, the prepared one is outdated.
-  const isPending = ({ name, prepared, preparedOver }: RetainedService): boolean => {
-    const image = imageText(last.get(name)?.task ?? {})
-    return image === undefined || image === preparedOver || image === imageText(prepared ?? {})
-  }
-  const prepared = retained.flatMap((each) =>
-    each.prepared && isPending(each) ? ({ service: each.name, pin: each.prepared, isPrepared: true } as const) : [],
-  )
+  const last = new Map(presentSpecsOf(view, of))
+  const prepared = pendingImagesOf(view, of).map((each) => ({ ...each, isPrepared: true }) as const)
   for (const release of releases.toReversed())
     for (const { name, digest } of release.services) {
       const spec = last.get(name) ?? view.releasedSpec(release, digest)
@@ -75,10 +70,12 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
   })
   const unfinished = unfinishedRelease(view, of)?.number
   // Building or pulling an image again is a request to retry it.
-  const rejected = rejectedImagesOf(view, of, nowMs).filter(({ image }) => !prepared.some(({ pin }) => imageText(pin) === image))
+  const isUnwanted = ({ image }: RejectedImage): boolean => !prepared.some(({ pin }) => imageText(pin) === image)
+  const [rejected, undone] = [rejectedImagesOf(view, of, nowMs).filter(isUnwanted), undoneBuildsOf(view, of).filter(isUnwanted)]
   return {
     removed,
-    ...(rejected.length > 0 && { rejected, lastGood: lastGoodImagesOf(view, of) }),
+    ...(rejected.length > 0 && { rejected, lastGood: fallbackImagesOf(view, of, rejected) }),
+    ...(undone.length > 0 && { undone }),
     images: [...prepared, ...used],
     templates,
     ...(unfinished !== undefined && { unfinished }),

@@ -6,7 +6,9 @@
 import { tagName } from '../../model/data/stored-image.js'
 import { lastRestorable } from '../../model/stacks/release.js'
 import type { RejectedImage } from '../../model/stacks/release-run.js'
-import { type ImagePin, imageText, pinOf } from '../../model/stacks/retained-service.js'
+import { imageText, pinOf } from '../../model/stacks/retained-service.js'
+import { isProven, restoresGood } from '../../model/tasks/rollout.js'
+import type { ServicePin } from '../../protocol/contract/data/stack-memory.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -33,10 +35,17 @@ export function rejectedImagesOf(view: StoreView, of: StackIdentity, nowMs: numb
   ].filter(({ image }) => !good.includes(image) && !wasPushed(view, of, image) && !isRunningSuccessfully(view, of, image, nowMs))
 }
 
-export function lastGoodImagesOf(
-  view: StoreView,
-  of: StackIdentity,
-): readonly { readonly service: string; readonly pin: ImagePin }[] {
+/** What to deploy in place of the `rejected` images. A service that was rolled back since the last good release stays there. */
+export function fallbackImagesOf(view: StoreView, of: StackIdentity, rejected: readonly RejectedImage[]): readonly ServicePin[] {
+  const running = servicesOfStack(view, of).flatMap((service) => {
+    const pin = pinOf(service.spec)
+    const isGood = pin !== undefined && (isProven(service) || restoresGood(service))
+    return isGood && !rejected.some(({ image }) => image === imageText(pin)) ? { service: service.spec.name, pin } : []
+  })
+  return [...running, ...lastGoodImagesOf(view, of)]
+}
+
+function lastGoodImagesOf(view: StoreView, of: StackIdentity): readonly ServicePin[] {
   const release = lastRestorable(view.releasesOf(of))
   return (release?.services ?? []).flatMap(({ name, digest }) => {
     const spec = view.releasedSpec(of, digest)

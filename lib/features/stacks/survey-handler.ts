@@ -8,6 +8,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { isPath } from '../../model/data/volume.js'
+import { nodeSupports } from '../../model/level.js'
 import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
@@ -42,6 +43,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
         return {
           node: id,
           ...(host && { isCaller: host.machines.includes(request.machine) }),
+          ...(host?.unenforced && { unenforced: host.unenforced }),
           networks: networks.filter((name) => host?.networks.includes(name)),
           present: sources.filter((_, at) => found?.[at]?.state === 'present'),
           ...(stackNode?.node === name && { awaited: stackNode.awaited }),
@@ -49,6 +51,20 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
         }
       })
       return { items }
+    },
+    'stacks.unnamedVolumes': async ({ project }, { namespace, signal }) => {
+      // As in the survey, the volumes of other tools concern only `default`.
+      const nodes = namespace === defaultNamespace ? engines.nodes([], 'docker') : []
+      const able = nodes.filter((node) => nodeSupports(node, 'unnamedVolumes'))
+      const responses = await engines.callAll(able, 'listUnnamedVolumes', { project }, lookUpMs, signal)
+      const filled = responses.map(async ({ node, response: volumes }) => {
+        const question = { names: volumes.map(({ name }) => name), depth: 'fresh' } as const
+        const [looks] = await engines.callAll(volumes.length === 0 ? [] : [node], 'lookAtVolumes', question, 2 * lookUpMs, signal)
+        // A volume that could not be inspected may hold data.
+        return volumes.filter((_, at) => looks?.response[at]?.state !== 'empty').map((each) => ({ ...each, nodeName: node.name }))
+      })
+      const unchecked = nodes.filter((node) => !able.includes(node)).map(({ name }) => name)
+      return { items: (await Promise.all(filled)).flat(), unchecked }
     },
   }
 }

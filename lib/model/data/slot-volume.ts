@@ -99,7 +99,11 @@ export function isSlotVolumeDisplayName(name: string): boolean {
 /** Equal for all volumes that a slot has had at one path. Any other name stays as it is. */
 export function withoutEngineName(name: string): string {
   const parts = slotVolumeOf(name)
-  return parts === undefined ? name : `${root}${parts.path}@${parts.scopedService}.${parts.slot}`
+  return parts === undefined ? name : slotVolumeDisplayName(parts)
+}
+
+export function slotVolumeDisplayName({ path, scopedService, slot }: Omit<SlotVolumeName, 'volume'>): string {
+  return `${root}${path}@${scopedService}.${slot}`
 }
 
 /** The binding that a restore or an import creates for a slot without a volume. Undefined if the name has another form. */

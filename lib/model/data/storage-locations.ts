@@ -89,6 +89,17 @@ export function storageLocationsOf(
   return [...mounted, ...ofImage, ...others]
 }
 
+/**
+ * The kinds of mount that hold none of a service's data: read-only paths and uploads, a process's code folder, system paths such
+ * as sockets, and temporary storage.
+ */
+const withoutData: readonly PlaceKind[] = ['read-only-host', 'project', 'upload', 'process', 'system', 'scratch']
+
+/** The paths at which a spec mounts its data. */
+export function dataPathsOf(spec: ResolvedServiceSpec): readonly string[] {
+  return storageLocationsOf(spec).flatMap(({ kind, target }) => (withoutData.includes(kind) ? [] : target))
+}
+
 function kindOf(spec: ResolvedServiceSpec, mount: Mount, data: SlotData | undefined): PlaceKind {
   if (mount.type === 'tmpfs') return 'scratch'
   if (mount.type === 'volume') return kindOfVolume(spec, mount, data)

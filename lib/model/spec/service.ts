@@ -363,6 +363,8 @@ export interface Service extends InNamespace {
   readonly discards?: number
   /** The service was created in Compose mode with container reuse. An older one may rely on a new container after a crash. */
   readonly keepsFailingContainers?: true
+  /** When its containers were last discarded. Needs the capability `restartsInPlace`. */
+  readonly discardedAtMs?: number
 }
 
 /**

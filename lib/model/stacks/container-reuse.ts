@@ -7,7 +7,8 @@
 import { digestOf, withSortedKeys } from '../data/slot-volume.js'
 import { isContainer } from '../nodes/driver-abilities.js'
 import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
-import type { ResolvedServiceSpec } from '../spec/service.js'
+import { resolveServiceSpec } from '../spec/resolve-service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { withServiceValues } from '../tasks/task-templates.js'
 import { modeOfService } from './stack-mode.js'
 
@@ -63,6 +64,19 @@ export function containerKeyOf(spec: ResolvedServiceSpec): string | undefined {
 
 export function shareContainers(one: ResolvedServiceSpec, other: ResolvedServiceSpec): boolean {
   return containerKeyOf(one) !== undefined && containerKeyOf(one) === containerKeyOf(other)
+}
+
+/** Whether a service can stop its tasks first to keep their containers, although its file asks for no order. */
+export function mayRestartInPlace({ availability, mode, autoscale }: ServiceSpec): boolean {
+  const replicas = autoscale?.min ?? (mode === 'global' ? 1 : (mode?.replicas ?? 1))
+  // A budget that lets no task stop would block such a restart for good.
+  return (availability?.minRunning ?? 0) < Math.max(1, replicas)
+}
+
+/** True if the change from `was` keeps the containers of a service whose other updates may start first. */
+export function restartsInPlace(was: ServiceSpec, now: ServiceSpec): boolean {
+  if (modeOfService(now) !== 'compose' || now.update?.order !== undefined || now.update?.canary !== undefined) return false
+  return mayRestartInPlace(now) && shareContainers(resolveServiceSpec(was).resolved, resolveServiceSpec(now).resolved)
 }
 
 export function newContainerText(service: string, cause: string): string {

@@ -171,15 +171,24 @@ export interface ReleaseRun extends RunProgress {
   readonly builtImages?: readonly string[]
   /** The images that were built for earlier releases, which failed. */
   readonly rejectedImages?: readonly RejectedImage[]
+  /** The newest image of each tag that earlier releases have built. Needs `undoneBuilds`. */
+  readonly earlierBuilds?: readonly DeployedBuild[]
 }
 
-/** Bounds both lists of images. */
+/** Bounds each list of images. */
 export const builtImagesMax = 100
 
 export interface RejectedImage {
   readonly image: string
   /** The number of the release that it was built for. */
   readonly release: number
+}
+
+export interface DeployedBuild extends RejectedImage {
+  /** The services that a release has given the image, and that no deploy has given another since. */
+  readonly services: readonly string[]
+  /** A rollback has taken the image from one of them. */
+  readonly isUndone?: true
 }
 
 export function nextStep(run: RunProgress | undefined): ReleaseStep | undefined {

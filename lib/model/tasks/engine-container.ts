@@ -24,3 +24,21 @@ export interface EngineContainer {
     readonly published: number
   }[]
 }
+
+/** A container that has been sent a signal. @since 0.10.0 */
+export interface SignalledContainer {
+  /** The container's name in the engine. */
+  readonly name: string
+  /** It has exited within two seconds. */
+  readonly hasExited: boolean
+}
+
+/** The processes of a running container, as `docker top` lists them. @since 0.10.0 */
+export interface ContainerProcesses {
+  /** The container's name in the engine. */
+  readonly name: string
+  /** The columns, such as `PID` and `CMD`. */
+  readonly titles: readonly string[]
+  /** A row for each process. */
+  readonly processes: readonly (readonly string[])[]
+}

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../../base/errors.js'
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'
+import { restartsInPlace } from '../stacks/container-reuse.js'
 import type { ServicePlan } from './service-plan.js'
 import { updateOrderOf } from './update-order.js'
 
@@ -40,6 +41,7 @@ export async function interruptionWarnings(
 /** A cheap pre-check, because a plan copies the leader's tables. A namespace counts because it may add default reservations. */
 function mayLackCapacity({ current, spec }: Update): boolean {
   if (current.desired !== 1 || current.running !== 1 || isDeepStrictEqual(current.spec.task, spec.task)) return false
+  if (restartsInPlace(current.spec, spec)) return false
   const isBounded = (spec.task.resources ?? spec.placement ?? current.namespace) !== undefined
   return isBounded && updateOrderOf(spec, resolveServiceSpec(spec).resolved) === 'start-first'
 }

@@ -4,6 +4,9 @@
  */
 
 import * as v from 'valibot'
+import { levelFor } from '../../model/capabilities.js'
+import type { UnnamedVolume } from '../../model/data/unnamed-volume.js'
+import type { LimitController } from '../../model/nodes/limit-controllers.js'
 import { defineMethod, returns } from './define.js'
 import { shortText } from './schemas.js'
 
@@ -15,6 +18,8 @@ export interface StackHostSurvey {
   readonly isCaller?: boolean
   /** Those of the requested networks that other tools have created in the engine. */
   readonly networks: readonly string[]
+  /** The cgroup controllers that the host lacks. Absent before release 0.10.0. */
+  readonly unenforced?: readonly LimitController[]
   /** Those of the requested volumes and paths that exist. */
   readonly present: readonly string[]
   /**
@@ -45,5 +50,17 @@ export const surveyMethods = {
     access: 'operators',
     keyRole: 'deployer',
     level: 7,
+  }),
+  /** The unnamed volumes with data that the containers of a Docker Compose project have. `unchecked` names the nodes that cannot say. */
+  'stacks.unnamedVolumes': defineMethod({
+    params: v.strictObject({ project: shortText }),
+    result: returns<{
+      readonly items: readonly (UnnamedVolume & { readonly nodeName: string })[]
+      readonly unchecked: readonly string[]
+    }>(),
+    effect: 'read',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: levelFor('unnamedVolumes'),
   }),
 }

@@ -410,6 +410,23 @@ export interface StackDiff extends StackNotes {
   readonly files: readonly PlannedFiles[]
   /** The networks, secrets and configs to create, and those whose labels change. */
   readonly definitions: readonly StackChange[]
+  /**
+   * The running services whose tasks are replaced, or may be after a build.
+   * @since 0.10.0
+   */
+  readonly restarts: readonly PlannedRestart[]
+}
+
+/** Why a deploy restarts a service. @since 0.10.0 */
+export interface PlannedRestart {
+  /** The service's name. */
+  readonly service: string
+  /** For a person to read, such as "the variable PORT changes". Empty if only a build may restart it. */
+  readonly causes: readonly string[]
+  /** The deploy builds its image. It restarts if the result differs from the image that it runs. */
+  readonly isBuilt: boolean
+  /** The paths at which it mounts volumes, or directories that it writes. */
+  readonly volumes: readonly string[]
 }
 
 /** What a deploy does with one file or folder. */

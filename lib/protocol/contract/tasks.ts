@@ -4,9 +4,10 @@
  */
 
 import * as v from 'valibot'
+import { levelFor } from '../../model/capabilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { ServiceRef } from '../../model/service-ref.js'
-import type { EngineContainer } from '../../model/tasks/engine-container.js'
+import type { ContainerProcesses, EngineContainer, SignalledContainer } from '../../model/tasks/engine-container.js'
 import type { ObservationGap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, PathStat, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
@@ -15,7 +16,7 @@ import { defineMethod, returns } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { List, Meta } from './objects.js'
 import { type TaskResponse, taskRequestSchema } from './peers/task-access.js'
-import { byRef, ref } from './schemas.js'
+import { byRef, ref, shortText } from './schemas.js'
 
 /** One attempt to run a replica of a service. A restart makes a new task. */
 export interface Task extends Meta {
@@ -174,6 +175,19 @@ export interface Tasks {
    * @since 0.9.0
    */
   containers(service: string, o?: Call): Promise<List<TaskContainer>>
+  /**
+   * Lists the processes in a service's running containers, as `docker top` does.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no containers, an engine does not respond, or its node needs an upgrade)
+   * @since 0.10.0
+   */
+  processes(service: string, o?: Call): Promise<List<ContainerProcesses>>
+  /**
+   * Sends a signal, such as `SIGHUP`, to the main process of each running container of a service, and lists those containers. If
+   * one exits, the restart policy applies. After a failure, some containers may have got the signal.
+   * @throws as `processes`, and ERR_SKEIN_INVALID_OPTION for an unknown signal
+   * @since 0.10.0
+   */
+  signal(service: string, signal: string | number, o?: Call): Promise<List<SignalledContainer>>
   /** Yields the output of one task. */
   logs(ref: string, o?: LogSearchOptions): AsyncIterable<LogLine>
 }
@@ -249,6 +263,26 @@ export const taskMethods = {
     access: 'everybody',
     keyRole: 'viewer',
     level: 9,
+  }),
+  /** Command lines may hold secrets, so this needs the rights of `tasks.exec`. */
+  'tasks.processes': defineMethod({
+    params: byRef,
+    result: returns<List<ContainerProcesses>>(),
+    effect: 'read',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: levelFor('containerSignals'),
+  }),
+  /** Needs the rights of `services.restart`. */
+  'tasks.signal': defineMethod({
+    params: v.strictObject({ ref, signal: shortText }),
+    result: returns<List<SignalledContainer>>(),
+    target: ['ref'],
+    isSentOnce: true,
+    access: 'operators',
+    keyRole: 'deployer',
+    audit: 'always',
+    level: levelFor('containerSignals'),
   }),
   /** Carries every kind of request to a running task: exec, its input, attach, stats and file copies. */
   'tasks.exec': defineMethod({

@@ -5,9 +5,11 @@
 
 import type { Credentials } from '../../model/data/image.js'
 import type { BuildOutput, BuildSettings, SavedBuild } from '../../model/data/image-build.js'
+import type { UnnamedVolume } from '../../model/data/unnamed-volume.js'
 import type { Admission } from '../../model/data/volume.js'
 import type { HostProblem } from '../../model/nodes/host-problem.js'
-import type { EngineContainer } from '../../model/tasks/engine-container.js'
+import type { LimitController } from '../../model/nodes/limit-controllers.js'
+import type { ContainerProcesses, EngineContainer, SignalledContainer } from '../../model/tasks/engine-container.js'
 import type { Scoped } from '../../model/tenants/scope.js'
 import type { DataCalls, DataHost } from './engine-data.js'
 import type { DiskCalls } from './engine-disk.js'
@@ -138,9 +140,16 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   endBuild: [{ readonly build: string }, null]
   /**
    * Returns the machine ids by which a client can tell that it runs on this host, and the networks of other tools that containers
-   * can join.
+   * can join. `unenforced` lists the cgroup controllers that the host lacks.
    */
-  surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
+  surveyHost: [
+    Record<never, never>,
+    {
+      readonly machines: readonly string[]
+      readonly networks: readonly string[]
+      readonly unenforced?: readonly LimitController[]
+    },
+  ]
   /** Describes the host for routed networks, whose container addresses work across nodes. Only the Docker driver answers it. */
   surveyNetworks: [
     {
@@ -160,6 +169,12 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   ]
   /** Lists this node's containers of the service with this id. @since 0.9.0 */
   listContainers: [{ readonly service: string }, readonly EngineContainer[]]
+  /** Sends a signal to this node's running containers of the service with this id. @since 0.10.0 */
+  signalContainers: [{ readonly service: string; readonly signal: string }, readonly SignalledContainer[]]
+  /** Lists the processes in this node's running containers of the service with this id. @since 0.10.0 */
+  listProcesses: [{ readonly service: string }, readonly ContainerProcesses[]]
+  /** Lists the unnamed volumes of a Docker Compose project's containers, running or not. @since 0.10.0 */
+  listUnnamedVolumes: [{ readonly project: string }, readonly UnnamedVolume[]]
   /** Lists the engine's volumes. */
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
   /** One result for each volume's name or absolute path. */
@@ -178,6 +193,14 @@ type Answering<Methods extends EngineMethod> = {
   readonly [M in Methods]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]>
 }
 
+type OptionalMethod =
+  | 'surveyHost'
+  | 'surveyNetworks'
+  | 'listContainers'
+  | 'signalContainers'
+  | 'listProcesses'
+  | 'listUnnamedVolumes'
+
 /** A driver's access to the images and volumes of its container engine. A driver without an engine needs none. */
 export interface EngineStore {
   /** Without the calls about data, the node's volumes cannot be moved or copied. */
@@ -187,13 +210,8 @@ export interface EngineStore {
   /** Without these calls, the node chooses its slots' volumes itself, and they are deleted instead of retired. */
   readonly slots?: () => Answering<keyof SlotCalls>
   /** The handlers for image lookups, builds and volume listings. */
-  readonly calls: Answering<
-    Exclude<
-      EngineMethod,
-      keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost' | 'surveyNetworks' | 'listContainers'
-    >
-  > &
-    Partial<Answering<'surveyHost' | 'surveyNetworks' | 'listContainers'>>
+  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | keyof SlotCalls | OptionalMethod>> &
+    Partial<Answering<OptionalMethod>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }

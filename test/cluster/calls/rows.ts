@@ -136,6 +136,8 @@ const services: Record<string, Row> = {
   'tasks.exec': missing(['true'], { env: labels }),
   'tasks.stats': missing(o),
   'tasks.containers': missing(o),
+  'tasks.processes': missing(o),
+  'tasks.signal': missing('SIGHUP', o),
   'tasks.statPath': missing('/', o),
   'tasks.readArchive': missing('/', o),
   'tasks.writeArchive': missing('/', bytes, o),

@@ -1,5 +1,5 @@
 /**
- * Tests that the read-only `skein compose` commands print what Docker Compose prints. `project.steps` runs each shell line under
+ * Tests that the `skein compose` commands that ask the engine do what Docker Compose does. `project.steps` runs each shell line under
  * both tools, as `compose`, and compares the outcomes. A pair is a line with its expected stdout.
  */
 import t from 'tap'
@@ -27,5 +27,26 @@ t.test('ps -q, port, images, stats and config --images', { timeout }, async (t) 
     [`compose images web | awk '{ print $2, $3 }'`, `REPOSITORY TAG\n${image} latest\n`],
     ['compose stats --no-stream | grep -c seen', '2\n'],
     ['compose stop web >&2; compose ps -q web; ! compose port web 80', ''],
+  ])
+})
+
+t.test('kill and top, and the restart of a service with a route', { timeout }, async (t) => {
+  const [project, image] = [twins.projectOf(t, 'signals'), `${twins.registry}/base`]
+  const script = "trap 'echo >>/reloads' HUP; trap 'exit 0' TERM; httpd; while :; do sleep 9999 & wait; done"
+  const server = { image, command: ['sh', '-c', script], restart: 'always', deploy: { update_config: { monitor: '100ms' } } }
+  const web = { ...server, 'x-skein-routes': [{ host: 'signals.test', port: 80 }] }
+  project.write({ 'compose.yaml': { services: { web, db: server } } })
+  await project.steps([
+    'compose up -d',
+    ["compose top db | grep -c 'sleep 9999$'", '1\n'],
+    '! compose kill -s HUPP',
+    [
+      'compose kill -s HUP web >&2; compose exec -T web sh -c "until [ -e /reloads ]; do sleep 0.1; done; wc -l </reloads"',
+      '1\n',
+    ],
+    ['compose restart web >&2; compose exec -T web wc -l /reloads', '1 /reloads\n'],
+    ['compose kill db >&2; compose ps -q db', ''],
+    'compose kill -s TERM web; while [ -n "$(compose ps -q web)" ]; do sleep 0.1; done',
+    ['compose up -d >&2; compose exec -T web wc -l /reloads', '1 /reloads\n'],
   ])
 })

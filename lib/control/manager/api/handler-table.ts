@@ -16,7 +16,7 @@ import { rolloutHandlers } from './rollouts.js'
 import { serviceHandlers } from './services.js'
 import { accessTask } from './task-access.js'
 import { taskAddresses } from './task-addresses.js'
-import { taskContainers } from './task-containers.js'
+import { containerHandlers } from './task-containers.js'
 import { taskHandlers } from './tasks.js'
 import { watch } from './watch.js'
 import { type CommandWriter, writerOf } from './writer.js'
@@ -43,18 +43,16 @@ export function coreHandlers(deps: ControlDeps) {
     ...taskHandlers(deps, silence),
     ...payloadHandlers(deps, writer),
     ...networkHandlers(deps, writer),
+    ...containerHandlers(deps),
     ...singleHandlers(deps),
   }
 }
 
-function singleHandlers(
-  deps: ControlDeps,
-): Handlers<'watch' | 'logs' | 'tasks.addresses' | 'tasks.containers' | 'tasks.exec' | 'tasks.stats'> {
+function singleHandlers(deps: ControlDeps): Handlers<'watch' | 'logs' | 'tasks.addresses' | 'tasks.exec' | 'tasks.stats'> {
   return {
     watch: (params, context) => watch(deps, params, context),
     logs: (params, context) => logs(deps, params, context),
     'tasks.addresses': (params, context) => taskAddresses(deps, params, context),
-    'tasks.containers': (params, context) => taskContainers(deps, params, context),
     'tasks.exec': (params, context) => accessTask(deps, params, context),
     'tasks.stats': (params, context) => accessTask(deps, params, context),
   }

@@ -21,6 +21,7 @@ import { describeQueuePosition } from '../../../scheduler/index.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveClusterState, presentTask, serviceNameOf } from './present/present.js'
+import type { ContainerMethod } from './task-containers.js'
 
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
 export const pageTasks = 500
@@ -28,7 +29,7 @@ export const pageTasks = 500
 export function taskHandlers(
   deps: ControlDeps,
   silence: () => LiveClusterState['isSilent'] = () => undefined,
-): Handlers<Exclude<keyof typeof taskMethods, StreamMethod | 'tasks.addresses' | 'tasks.containers'>> {
+): Handlers<Exclude<keyof typeof taskMethods, StreamMethod | 'tasks.addresses' | ContainerMethod>> {
   const view = () => deps.store.view()
   const liveState = (): ControlDeps => ({ ...deps, isSilent: silence() })
   return {

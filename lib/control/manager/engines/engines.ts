@@ -12,6 +12,7 @@ import { volumeNameForm } from '../../../model/data/mount.js'
 import { driverProblemOf } from '../../../model/legacy-text/host.js'
 import { nodeSupports } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
+import { limitControllers } from '../../../model/nodes/limit-controllers.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import type { InNamespace } from '../../../model/tenants/namespace.js'
@@ -83,7 +84,24 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
       ports: v.array(v.object({ target: size, protocol: truncatedText, address: v.pipe(textSchema, v.ip()), published: size })),
     }),
   ),
-  surveyHost: v.object({ machines: v.array(textSchema), networks: v.array(textSchema) }),
+  surveyHost: v.object({
+    machines: v.array(textSchema),
+    networks: v.array(textSchema),
+    unenforced: v.exactOptional(v.array(v.picklist(limitControllers))),
+  }),
+  signalContainers: v.array(v.object({ name: truncatedText, hasExited: v.boolean() })),
+  listProcesses: v.array(
+    v.object({ name: truncatedText, titles: v.array(truncatedText), processes: v.array(v.array(truncatedText)) }),
+  ),
+  listUnnamedVolumes: v.array(
+    v.object({
+      name: v.pipe(textSchema, v.hexadecimal()),
+      container: truncatedText,
+      service: truncatedText,
+      slot: size,
+      path: truncatedText,
+    }),
+  ),
   surveyNetworks: v.object({
     pathMtu: v.exactOptional(size),
     ranges: v.array(

@@ -21,7 +21,7 @@ import { formatClaim } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
-import { bindsOf, isBound, isMounted, type ModeContext, recordedHostOf } from '../mode/context.js'
+import { bindsOf, isBound, isMounted, type ModeContext, recordedHostOf, type SurveyedHost } from '../mode/context.js'
 import { rejectStaleFolders, rejectSwitchedData } from '../mode/hidden-data.js'
 import {
   durableRedirects,
@@ -41,6 +41,8 @@ import { planFiles, type StackFiles } from './stack-files.js'
 
 export interface AppliedMode {
   readonly mode: StackMode
+  /** Empty unless the mode or the mounts needed a survey of the nodes. */
+  readonly hosts: readonly SurveyedHost[]
   /** Its services have their final mounts. */
   readonly files: StackFiles
   readonly differences: readonly ComposeDifference[]
@@ -108,7 +110,7 @@ export async function applyMode(
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
   ]
-  return { mode, files: { ...files, services }, differences: [...differences, ...fromSwarm], remarks }
+  return { mode, hosts: context.hosts, files: { ...files, services }, differences: [...differences, ...fromSwarm], remarks }
 }
 
 async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]): Promise<readonly ComposeDifference[]> {

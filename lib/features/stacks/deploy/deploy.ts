@@ -26,7 +26,7 @@ import { skippedRunText } from '../../../model/tasks/short-runs.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
-import { warnOfRebuiltImages } from '../images/moved-tags.js'
+import { warnOfPlannedBuilds, warnOfRebuiltImages } from '../images/moved-tags.js'
 import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
@@ -93,6 +93,7 @@ export async function deployLoaded(
   const first = await prepareDeploy(flow, inputStack, o)
   rejectChangedStack(first, ifVersion)
   await emitDeployRemarks(flow, first)
+  if (isConfirmed) await warnOfPlannedBuilds(flow, first.rebuilt)
   await suggestRouting(
     flow,
     first.routingHints.filter(({ isNew }) => isNew),

@@ -1,11 +1,13 @@
 /** Warns when a service starts without the data that it had before. */
 
+import { posix } from 'node:path'
 import { isOneOf } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { shellName } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { SpareCopy } from '../../../protocol/contract/data/transfers.js'
+import type { PreparedDeploy } from './prepare.js'
 
 /**
  * Lets services start even if their volume or directory has lost its data, and warns of each case. Upgrades and resets often
@@ -29,14 +31,19 @@ export async function acceptEmptyData(flow: Workflow, idle: readonly ServiceSpec
  */
 export async function retiredDataWarnings(
   flow: Workflow,
-  created: readonly ServiceSpec[],
-  namespace?: string,
+  { services, removed, namespace }: Pick<PreparedDeploy, 'services' | 'removed' | 'namespace'>,
 ): Promise<readonly string[]> {
-  const containers = created.filter(({ task }) => task.image !== undefined)
+  const containers = services.create.filter(({ task }) => task.image !== undefined)
   const retired = containers.length === 0 ? [] : (await retiredVolumes(flow)).filter((each) => each.namespace === namespace)
   const scope = namespace === undefined ? '' : ` --namespace ${namespace}`
   return containers.flatMap(({ name }) => {
-    const own = retired.filter(({ volumes: [volume = ''] }) => /@([^@]+)\.[1-9]\d*$/.exec(volume)?.[1] === name)
+    // A path at which the service had a named volume or a directory before `down` was retired earlier, and may be restored there.
+    const mounts = removed.find((spec) => spec.name === name)?.task.mounts ?? []
+    const mounted = mounts.flatMap((mount) => ('source' in mount && mount.source ? posix.resolve('/', mount.target) : []))
+    const own = retired.filter(({ volumes: [volume = ''] }) => {
+      const [, path = '', service] = /^\/skein-image(.*)@([^@]+)\.[1-9]\d*$/s.exec(volume) ?? []
+      return service === name && !mounted.includes(path)
+    })
     const [largest] = own.toSorted((a, b) => b.sizeBytes - a.sizeBytes)
     if (largest === undefined) return []
     const {

@@ -12,10 +12,12 @@ import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
 import { omitUndefined } from '../compose/readers.js'
+import { warnOfPlannedBuilds } from '../images/moved-tags.js'
 import { leaderRunsReleases } from '../releases.js'
 import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
+import { restartsOf } from './restarts.js'
 import { loadSource } from './source.js'
 import { emitDeployRemarks, suggestRouting, warningsSoFar } from './warnings.js'
 
@@ -29,6 +31,7 @@ export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOp
   const prepared = await prepareDeploy(flow, inputStack, { ...o, isPlan: true })
   const { stack, services } = prepared
   await emitDeployRemarks(flow, prepared)
+  await warnOfPlannedBuilds(flow, prepared.rebuilt)
   await suggestRouting(flow, prepared.routingHints)
   warnOfZeroReplicas(flow, stack.services, [...services.update, ...services.unchanged])
   // Plan the deploy's steps only for their warnings. `sharesAddresses` selects the leader's plan, in which a service and its
@@ -92,6 +95,7 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
     builds,
     files: prepared.files.planned,
     definitions,
+    restarts: restartsOf(prepared),
     notHonoured,
     warnings,
   }

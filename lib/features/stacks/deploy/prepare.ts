@@ -32,9 +32,11 @@ import { rejectLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
 import { movedTagWarnings } from '../images/moved-tags.js'
 import { withoutRejectedImages } from '../images/rejected.js'
-import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
+import { possibleBuilds, servicesToBuild, withImagesPinned } from '../images/resolve.js'
 import { readMemory, rejectWithoutMemory } from '../memory.js'
+import { asMoved } from '../mode/context.js'
 import { newContainerNotes, routedContainerWarnings } from '../mode/new-containers.js'
+import { admitLimits } from '../mode/unenforced-limits.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { groupNotes } from '../routing/group-notes.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
@@ -80,10 +82,14 @@ export interface PreparedDeploy extends AppliedMode {
   readonly recreated: readonly string[]
   /** The services that get new containers although their spec does not ask for that. */
   readonly discarded: readonly Service[]
+  /** The existing services that get the image of one of the `builds`. */
+  readonly rebuilt: readonly Service[]
   /** The services whose pulled or built image is outdated by this deploy. */
   readonly unprepared: readonly string[]
   /** The specs of the services that are stopped, or that the stack remembers as removed. */
   readonly idle: readonly ServiceSpec[]
+  /** The last specs of the services that the stack remembers as removed. */
+  readonly removed: readonly ServiceSpec[]
   /** The stopped services that the deploy starts. */
   readonly starts: readonly Service[]
 }
@@ -139,10 +145,10 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const unpinned = build ? builds : inputStack.builds.filter(({ hasImage }) => !hasImage)
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
   const resolved = await withImagesPinned(flow, { ...inputStack, services: specs, builds: unpinned }, current, pull)
-  // A tag may point to an image that was built for a failed deploy. Use the last good image instead.
+  // A tag may point to an image that was built for a deploy that failed or was rolled back.
   const { specs: pinned, remarks: ofImages } = o.isOneOff
     ? { specs: resolved, remarks: [] }
-    : withoutRejectedImages(resolved, { services: files.services, builds }, memory)
+    : withoutRejectedImages(resolved, { services: files.services, builds }, memory, running)
   const renews = o.anonymousVolumes === 'renew'
   const volumesOf = ({ name }: ServiceSpec) => (renews && !named.includes(name) ? 'keep' : o.anonymousVolumes)
   const stack = {
@@ -152,8 +158,9 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   }
   const written = o.isOneOff ? { ...stack, services: [] } : stack
   rejectConflicts({ name: stack.name, mode: applied.mode }, written.services, others, current)
-  const services = deployPlan(current, written, { prune })
+  const services = deployPlan(o.isRollback ? current : asMoved(current, stack.name, applied.hosts), written, { prune })
   rejectImpossible(services)
+  const ofLimits = admitLimits([...services.create, ...services.update.map(({ spec }) => spec)], applied.hosts, o)
   const stopped = planStopped(services, current, o)
   rejectLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
@@ -166,6 +173,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []
   const updated = o.isPlan ? undefined : services.update.map(({ spec }) => spec.name)
   const ofGroups = await groupNotes(flow, [...stack.services, ...others], routed, updated)
+  const toBuild = servicesToBuild({ services: specs, builds })
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {
     ...applied,
@@ -179,13 +187,14 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...applied.remarks,
       ...mounted.flatMap(firewallWarnings),
       ...stack.services.flatMap(downtimeNotes),
-      ...newContainerNotes(services.update, o),
+      ...(await newContainerNotes(flow, services.update, o)),
       ...routedContainerWarnings(written.services, routed),
       ...ofGroups,
       ...periodicNotes(services),
       ...stopped.remarks,
       ...orphanNotes(orphans),
       ...accessWarnings(services, o),
+      ...ofLimits,
       ...movedTags,
       ...ofImages,
     ],
@@ -204,10 +213,12 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     idle: stack.services.filter(({ name }) =>
       [...memory.removed, ...current.filter((each) => each.stopped)].some((each) => each.name === name),
     ),
+    removed: memory.removed,
     isPartial,
     lacksServices: others.some(({ name }) => !running.has(name)),
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
     discarded: o.recreate || renews ? toDiscard(stack.services, named, current) : [],
+    rebuilt: [...services.update.map((each) => each.current), ...services.unchanged].filter(({ name }) => toBuild.includes(name)),
     unprepared: outdatedImages(inputStack, memory, pull),
     starts: stopped.starts,
   }

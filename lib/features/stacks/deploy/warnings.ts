@@ -11,6 +11,7 @@ import type { RoutingHint } from '../routing/hints.js'
 import { storageWarnings } from '../storage-warnings.js'
 import { retiredDataWarnings } from './empty-data.js'
 import type { PreparedDeploy } from './prepare.js'
+import { warnOfUnnamedVolumes } from './unnamed-volumes.js'
 
 /** Emits what is known before the first write. */
 export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
@@ -19,8 +20,9 @@ export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy
   for (const text of written.flatMap(storageWarnings)) flow.warn('volume', text)
   for (const text of prepared.sharedVolumes) flow.warn('volume', text)
   for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
-  for (const text of await retiredDataWarnings(flow, prepared.services.create, prepared.namespace)) flow.warn('volume', text)
+  for (const text of await retiredDataWarnings(flow, prepared)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
+  await warnOfUnnamedVolumes(flow, prepared)
   await warnOfOlderNode(flow, prepared.stack.services)
   await warnOfInterruptions(flow, prepared)
 }

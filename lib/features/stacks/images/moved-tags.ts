@@ -4,7 +4,7 @@
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
-import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
+import { dataPathsOf } from '../../../model/data/storage-locations.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { imageText } from '../../../model/stacks/retained-service.js'
@@ -14,12 +14,6 @@ import type { Remark } from '../../../protocol/contract/waiting.js'
 import type { DeployPlan } from '../compose/deploy-plan.js'
 import { tagOf } from './known.js'
 import { withLocalImage } from './resolve.js'
-
-/**
- * The kinds of mount that hold none of a service's data: read-only paths and uploads, a process's code folder, system paths such
- * as sockets, and temporary storage.
- */
-const withoutData: readonly PlaceKind[] = ['read-only-host', 'project', 'upload', 'process', 'system', 'scratch']
 
 /** @param files The stack before its tags were resolved. */
 export async function movedTagWarnings(
@@ -41,19 +35,24 @@ export async function movedTagWarnings(
   return remarks
 }
 
-/**
- * Only the engine's build cache keeps an unchanged build's image the same, so a prune is enough to restart a database.
- * @param planned The stack before its builds, in which services still have the images that they run.
- */
+/** Only the engine's build cache keeps an unchanged build's image the same, so a prune is enough to restart a database. */
+const rebuildAdvice =
+  "unchanged files do that too once Docker's build cache is pruned, so deploy with --no-build to keep running images, or name only the other services with --service"
+
+/** For a plan, and a deploy that can still be declined. */
+export async function warnOfPlannedBuilds(flow: Workflow, rebuilt: readonly Service[]): Promise<void> {
+  for (const service of rebuilt)
+    if (service.running > 0 && service.job === undefined && (await hasData(flow, service)))
+      flow.warn('image', `${service.name} has data, and restarts if its build gives a new image; ${rebuildAdvice}`)
+}
+
+/** @param planned The stack before its builds, in which services still have the images that they run. */
 export async function warnOfRebuiltImages(flow: Workflow, planned: Stack, { update }: DeployPlan<Service>): Promise<void> {
   for (const { current, spec } of update) {
     const [was, before] = [imageText(current.spec.task), planned.services.find(({ name }) => name === spec.name)]
     const isRebuilt = before !== undefined && imageText(before.task) === was && imageText(spec.task) !== was
     if (!isRebuilt || current.running === 0 || current.job !== undefined || !(await hasData(flow, current))) continue
-    flow.warn(
-      'image',
-      `${spec.name} has data, and restarts because its build gave a new image; unchanged files do that too once Docker's build cache is pruned, so deploy with --no-build to keep running images`,
-    )
+    flow.warn('image', `${spec.name} has data, and restarts because its build gave a new image; ${rebuildAdvice}`)
   }
 }
 
@@ -77,7 +76,7 @@ export async function outdatedTagWarnings(flow: Workflow, removed: readonly Serv
 }
 
 async function hasData({ cluster, call }: Workflow, { id, spec }: Service): Promise<boolean> {
-  if (storageLocationsOf(resolveServiceSpec(spec).resolved).some(({ kind }) => !withoutData.includes(kind))) return true
+  if (dataPathsOf(resolveServiceSpec(spec).resolved).length > 0) return true
   // Only the cluster knows of a database in the image's VOLUME, and only from feature level 8.
   const fates = await cluster.volumes.plan('remove', { ...call, services: [id] }).catch(() => [])
   return fates.some(({ kind }) => kind === 'database')

@@ -4,6 +4,7 @@
  */
 
 import { existsSync } from 'node:fs'
+import { isDeepStrictEqual } from 'node:util'
 import { anySignal } from '../../../base/async/any-signal.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { timerMaxMs } from '../../../base/clock.js'
@@ -35,6 +36,12 @@ export function possibleBuilds(flow: Workflow, { builds, file }: Stack): readonl
   })
 }
 
+/** The services that build an image, and those that name it. */
+export function servicesToBuild({ services, builds }: Pick<Stack, 'services' | 'builds'>): readonly string[] {
+  const images = services.flatMap(({ name, task }) => (builds.some(({ service }) => service === name) && task.image) || [])
+  return services.flatMap(({ name, task }) => (images.includes(task.image ?? '') ? name : []))
+}
+
 /** Resolves the tags of all specs. A service that is still to be built keeps the image that it runs. */
 export async function withImagesPinned(
   flow: Workflow,
@@ -42,14 +49,12 @@ export async function withImagesPinned(
   current: readonly Service[],
   pull: 'always' | 'missing',
 ): Promise<readonly ServiceSpec[]> {
-  const toBuild = new Set(
-    services.filter((spec) => builds.some(({ service }) => service === spec.name)).map(({ task }) => task.image),
-  )
+  const toBuild = servicesToBuild({ services, builds })
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
   const limit = limitConcurrency(pinsAtOnceMax)
   return await Promise.all(
     services.map(async (spec) =>
-      spec.task.image !== undefined && toBuild.has(spec.task.image)
+      toBuild.includes(spec.name)
         ? withImageOf(running.get(spec.name), spec)
         : await limit(async () => withImagePinned(flow, pull === 'missing' ? await withLocalImage(flow, spec) : spec)),
     ),
@@ -104,14 +109,13 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
   const fence = place === undefined ? undefined : { stack: stack.name, place }
   const specs = new Map(stack.services.map((spec) => [spec.name, spec]))
   const builders = new Set(stack.builds.map(({ service }) => service))
+  let results: readonly BuildResult[] = []
   for (const { service, hasImage: _, context, files, ...settings } of stack.builds) {
     const { image = service, container: { platform } = {} } = (specs.get(service) as ServiceSpec).task
-    const built = await build(flow, service, fence, {
-      ...settings,
-      context: files ?? context,
-      image,
-      ...(platform && { platform }),
-    })
+    const inputs = { ...settings, context: files ?? context, ...(platform && { platform }) }
+    const earlier = results.filter((each) => isDeepStrictEqual(each.inputs, inputs))
+    const built = (await reuseBuild(flow, earlier, image, fence)) ?? (await build(flow, service, fence, { ...inputs, image }))
+    results = [...results.filter((each) => each.image !== image), { inputs, image, built }]
     const users = stack.services.filter(({ name, task }) => name === service || (task.image === image && !builders.has(name)))
     for (const user of users) {
       const { image: name, stored } = built
@@ -126,6 +130,32 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
     }
   }
   return { ...stack, services: [...specs.values()], builds: [] }
+}
+
+/** What a tag stands for after the deploy's builds so far. */
+interface BuildResult {
+  readonly inputs: Omit<BuildSpec, 'image'>
+  readonly image: string
+  readonly built: BuiltImage
+}
+
+/**
+ * Gives an image of the same inputs another name, if it needs one. Undefined if only a build can do that, because the name or the
+ * image is outside the cluster's own registry.
+ */
+async function reuseBuild(
+  { calls, call, name }: Workflow,
+  earlier: readonly BuildResult[],
+  image: string,
+  fence: DeployFence | undefined,
+): Promise<BuiltImage | undefined> {
+  const { built } = earlier.find((each) => each.image === image) ?? {}
+  if (built !== undefined) return built
+  const source = earlier.find((each) => each.built.stored !== undefined)?.built
+  // A name with a slash may stand for a registry to which the build pushes.
+  if (source?.stored === undefined || image.includes('/')) return undefined
+  await calls.call('images.store', { name: image, digest: source.stored, isBuilt: true }, withFence(call, fence), { name })
+  return { ...source, image }
 }
 
 /** A caller that enforces the deadline with its own signal gets this long to do so first, and to report its own error. */

@@ -10,9 +10,11 @@ import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
 import { meetsConstraints, type NodeAttributes } from '../../../model/spec/constraints.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
+import { composeStackOf, onStackNode } from '../../../model/stacks/stack-node.js'
 import type { Volume } from '../../../protocol/contract/data/volumes.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackHostSurvey } from '../../../protocol/contract/stack-survey.js'
 
 /**
@@ -21,8 +23,8 @@ import type { StackHostSurvey } from '../../../protocol/contract/stack-survey.js
  */
 export type SurveyedHost = NodeAttributes &
   Pick<Node, 'state' | 'availability' | 'tasks'> &
-  Required<Omit<StackHostSurvey, 'node' | 'awaited'>> &
-  Pick<StackHostSurvey, 'awaited'>
+  Required<Omit<StackHostSurvey, 'node' | 'awaited' | 'unenforced'>> &
+  Pick<StackHostSurvey, 'awaited' | 'unenforced'>
 
 export interface ModeContext {
   readonly hosts: readonly SurveyedHost[]
@@ -36,6 +38,16 @@ export interface ModeContext {
 /** The node that the cluster has on record for the stack. Undefined below level 8, and if that node was removed. */
 export function recordedHostOf(hosts: readonly SurveyedHost[]): SurveyedHost | undefined {
   return hosts.find(({ awaited }) => awaited !== undefined)
+}
+
+/** A move leaves the old node's name in the specs, where it stands for the stack's node. That is no change for a deploy to make. */
+export function asMoved(services: readonly Service[], stack: string, hosts: readonly SurveyedHost[]): readonly Service[] {
+  const node = recordedHostOf(hosts)?.name
+  return services.map((service) => {
+    if (node === undefined || composeStackOf(service.spec) !== stack) return service
+    const spec = onStackNode(service.spec, node)
+    return { ...service, spec: { ...spec, labels: { ...spec.labels, [modeLabels.node]: node } } }
+  })
 }
 
 export function bindsOf({ task }: ServiceSpec): readonly BindMount[] {
@@ -71,7 +83,7 @@ export function followsStack({ mode, placement = {}, task }: ServiceSpec): boole
   return !isPlaced && mode !== 'global' && mode?.job !== 'global' && !abilitiesOf(driverOf(task)).isAssumed
 }
 
-export function hostsFor({ task, placement }: ServiceSpec, { hosts }: ModeContext): readonly SurveyedHost[] {
+export function hostsFor({ task, placement }: ServiceSpec, { hosts }: Pick<ModeContext, 'hosts'>): readonly SurveyedHost[] {
   return hosts.filter(
     (host) => host.description?.drivers.includes(driverOf(task)) && meetsConstraints(host, placement?.constraints ?? []),
   )

@@ -8,19 +8,33 @@ import { nodeSupports } from '../../../model/level.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
-import { containerKeyOf, newContainerText, shareContainers, startFirstText } from '../../../model/stacks/container-reuse.js'
+import {
+  containerKeyOf,
+  newContainerText,
+  restartsInPlace,
+  shareContainers,
+  startFirstText,
+} from '../../../model/stacks/container-reuse.js'
 import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
 import { updateOrderOf } from '../../../model/tasks/update-order.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
+import { isBelowLevel } from '../deploy/read-site.js'
 
 interface Update {
   readonly current: Pick<Service, 'spec' | 'running'>
   readonly spec: ServiceSpec
 }
 
-export function newContainerNotes(updates: readonly Update[], o: { readonly isRollback?: boolean }): readonly Remark[] {
+export async function newContainerNotes(
+  flow: Workflow,
+  updates: readonly Update[],
+  o: { readonly isRollback?: boolean },
+): Promise<readonly Remark[]> {
+  const inPlace = updates.filter(({ current, spec }) => restartsInPlace(current.spec, spec))
+  const kept = inPlace.length === 0 || (await isBelowLevel(flow, 'restartsInPlace')) ? [] : inPlace
   return updates.flatMap((update) => {
+    if (kept.includes(update)) return []
     const text = modeOfService(update.spec) === 'compose' ? noteOn(update, o) : undefined
     return text === undefined ? [] : { type: 'note', about: 'rollout', text }
   })

@@ -19,7 +19,7 @@ import { hostsFor, type SurveyedHost } from '../mode/context.js'
 export function withVolumes(job: ServiceSpec, stack: Stack, hosts: readonly SurveyedHost[], o: StackRunSettings): ServiceSpec {
   const bases = { dir: resolve(o.cwd ?? '.'), home: homedir() }
   // The node that is the caller's own machine, if the job can run there.
-  const caller = hostsFor(job, { hosts, running: [], volumes: [] }).find(({ isCaller }) => isCaller)
+  const caller = hostsFor(job, { hosts }).find(({ isCaller }) => isCaller)
   // `$PWD/backup` arrives as an absolute path.
   const ownDirs = [bases.dir, originOf(stack)?.dir ?? bases.dir].map((dir) => hostPath(dir, bases)).filter((dir) => dir !== '/')
   const bindOf = (mount: BindMount, text: string): Mount => {

@@ -24,14 +24,17 @@ import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnin
 import { rejectViolations } from '../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { releaseRunMethods } from '../../../protocol/contract/release-runs.js'
+import type { Op } from '../../../protocol/store/command.js'
 import { measureSpec } from '../../../protocol/store/resources/release/capture.js'
 import {
   overtakingOfRemoval,
   rejectOvertaken,
   supersededDeployError,
 } from '../../../protocol/store/resources/release/fence-ops.js'
+import { spentImagesOf } from '../prepared-images.js'
 import { rejectedImagesOf } from '../rejected-images.js'
 import { evaluateRelease } from '../release-result.js'
+import { buildsToInherit } from '../undone-builds.js'
 import { submittedIntent } from './submission.js'
 
 /** The longest time for which `releases.read` long-polls for the next step. */
@@ -82,6 +85,10 @@ export function releaseRunHandlers({
         const { role: _role, ...submitter } = context.principal
         // Carry over the list of images that were built for failed releases, which deploys without a build must avoid.
         const rejectedImages = rejectedImagesOf(view(), ref, store.time.peek()).slice(-builtImagesMax)
+        const inherits = supports(view().cluster, 'undoneBuilds')
+        const earlierBuilds =
+          inherits && buildsToInherit(view(), ref, planner.intent.isRollback ? [] : [...planner.specs.values()])
+        const images = spentImagesOf(view(), ref).map((name) => ({ name }))
         // The run refers to specs by digest. `intent` has an action for each service. `takeovers` are the services that stop to
         // make way for a successor, each with the spec that starts it again.
         const run: ReleaseRun = {
@@ -94,11 +101,13 @@ export function releaseRunHandlers({
           ...(withinMs !== undefined && { deadlineAtMs: store.time.peek() + withinMs }),
           ...(builtImages && supports(view().cluster, 'builtImages') && { builtImages }),
           ...(rejectedImages.length > 0 && { rejectedImages }),
+          ...(earlierBuilds && { earlierBuilds }),
         }
-        const ops = [
+        const ops: readonly Op[] = [
           { op: 'release.stage', ...ref, specs },
           { op: 'release.submit', ...ref, run },
-        ] as const
+          ...(images.length === 0 ? [] : [{ op: 'keptService.prepare', ...stackIn(stack, context), images } as const]),
+        ]
         return submit(ops, { ...context, deploy: { stack, place, release: id } })
       }),
     'releases.warn': async ({ stack, id, ...fields }, context) => {

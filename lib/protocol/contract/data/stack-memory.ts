@@ -12,15 +12,27 @@ import { type ImagePin, retainedServicesMax } from '../../../model/stacks/retain
 import { defineMethod, returns } from '../define.js'
 import { shortText, spec } from '../schemas.js'
 
+/** @internal */
+export interface ServicePin {
+  readonly service: string
+  readonly pin: ImagePin
+}
+
+/** @internal A built image that a rollback has replaced, and the images to which its services have returned. */
+export interface UndoneBuild extends RejectedImage {
+  readonly kept: readonly ServicePin[]
+}
+
 /** @internal What the cluster knows of a stack besides its services. */
 export interface StackMemory {
   /** The specs of the services that were removed but are remembered. */
   readonly removed: readonly ServiceSpec[]
   /** The images that services have or last had, and those that were pulled or built for them. The latter come first. */
-  readonly images: readonly { readonly service: string; readonly pin: ImagePin; readonly isPrepared?: true }[]
-  /** The images that skein built for failed releases, and then also the images of the last good release. */
+  readonly images: readonly (ServicePin & { readonly isPrepared?: true })[]
+  /** The images that skein built for failed releases, and then also the images to use instead, best first. */
   readonly rejected?: readonly RejectedImage[]
-  readonly lastGood?: readonly { readonly service: string; readonly pin: ImagePin }[]
+  readonly lastGood?: readonly ServicePin[]
+  readonly undone?: readonly UndoneBuild[]
   /** For each service with anonymous volumes, the template by which its tasks find them. */
   readonly templates: readonly { readonly service: string; readonly template: string }[]
   /** The number of a release that the leader has yet to finish. */

@@ -1,3 +1,4 @@
+import { type LimitController, limitControllers, whyUnenforced } from '../../../model/nodes/limit-controllers.js'
 import type { Assigned } from '../driver.js'
 import type { EngineInfo } from './engine-watch.js'
 import type { DockerSettings } from './options.js'
@@ -11,12 +12,10 @@ export function assertCanRunTask(
   if (image === undefined) throw new Error('the docker driver needs an image; set task.image')
   if (container?.privileged && !allowPrivileged)
     throw new Error('this node does not allow privileged containers; start its peer with --allow-privileged')
-  const controller =
-    (limit.memoryBytes && !info.MemoryLimit && 'memory') ||
-    (limit.cpuNanos && !info.CpuCfsQuota && 'cpu') ||
-    (limit.pids && !info.PidsLimit && 'pids')
-  if (controller)
-    throw new Error(
-      `the engine cannot enforce the ${controller} limit; enable the cgroup controller ${controller}, or remove the limit`,
-    )
+  const why = whyUnenforced(limit, missingControllersOf(info))
+  if (why !== undefined) throw new Error(why)
+}
+
+export function missingControllersOf({ MemoryLimit, CpuCfsQuota, PidsLimit }: EngineInfo): readonly LimitController[] {
+  return limitControllers.filter((each) => !{ memory: MemoryLimit, cpu: CpuCfsQuota, pids: PidsLimit }[each])
 }

@@ -18,7 +18,7 @@ import type { RetentionUpdate } from '../../../model/stacks/container-reuse.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
-import { assertCanRunTask } from './admit.js'
+import { assertCanRunTask, missingControllersOf } from './admit.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
@@ -195,6 +195,10 @@ export class DockerDriver {
 
   checkHost(): Promise<readonly HostProblem[]> {
     return this.#hostCheck.check()
+  }
+
+  async missingControllers() {
+    return missingControllersOf(await this.#watch.lastInfo())
   }
 
   async surveyNetworks(signal: AbortSignal, hosts?: readonly string[]) {

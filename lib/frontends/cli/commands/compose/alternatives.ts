@@ -5,7 +5,6 @@ const deadline = 'use `--timeout 60s`'
 
 /** Each key is a comma-separated list of subcommands and flags. A flag is preceded by its subcommand, unless it is global. */
 export const composeAlternatives: Readonly<Record<string, string>> = {
-  kill: 'use `skein compose stop`',
   'pause, unpause': 'use `skein compose stop` and `skein compose start`',
   attach: 'use `skein compose logs -f` or `skein compose exec SERVICE sh`',
   'commit, export': 'use `skein compose cp SERVICE:PATH DIRECTORY`',
@@ -14,7 +13,6 @@ export const composeAlternatives: Readonly<Record<string, string>> = {
   'publish, push, build --push': 'use `skein image push IMAGE`',
   'scale, up --scale': 'use `skein service scale PROJECT_SERVICE=N`',
   events: 'use `skein events`',
-  top: 'use `skein compose exec SERVICE ps`',
   volumes: 'use `skein volume ls`',
   'wait, up --abort-on-container-exit, up --abort-on-container-failure, up --exit-code-from':
     'use `skein compose run SERVICE`, which exits with the code of its command',
@@ -35,6 +33,7 @@ export const composeAlternatives: Readonly<Record<string, string>> = {
   'run -p, run --publish, run -P, run --service-ports, run --use-aliases': 'use `skein compose up SERVICE`',
   'run --name, run -l, run --label, run --cap-add, run --cap-drop, run --env-from-file, exec --privileged': 'set it in the file',
   'run --build, run --pull': 'use `skein compose build` or `skein compose pull` first',
+  'kill --remove-orphans': 'name the services',
   'run --remove-orphans': 'use `skein compose up -d --remove-orphans`',
   'run --quiet-pull, run --quiet-build, up --quiet-build, cp -a, cp --archive, ps --no-trunc, stats --no-trunc, stats -a, stats --all':
     'leave it out',

@@ -8,6 +8,7 @@ import { addImageCommands } from './images.js'
 import { addInspectCommands } from './inspect.js'
 import { addListCommands } from './lists.js'
 import { addLogsCommand } from './logs.js'
+import { addProcessCommands } from './processes.js'
 import { addConfigCommand, addProjectOptions } from './project.js'
 import { addRunCommand } from './run.js'
 import { addComposeStopCommands } from './stop.js'
@@ -24,6 +25,7 @@ export function addComposeCommands(program: Command, withSession: WithSession): 
   addConfigCommand(compose, withSession)
   addComposeStopCommands(compose, withSession)
   addContainerCommands(compose, withSession)
+  addProcessCommands(compose, withSession)
   addLogsCommand(compose, withSession)
   addRunCommand(compose, withSession)
 }

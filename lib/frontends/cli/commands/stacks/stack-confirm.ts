@@ -8,6 +8,7 @@ import { commandText } from '../../../../base/text/command-text.js'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import { type StackMode, stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { StackDiff } from '../../../../protocol/contract/stacks.js'
+import { printable } from '../../print/print.js'
 import { settingDifferences } from '../../service-spec/differences.js'
 import type { CliSession } from '../../session.js'
 
@@ -58,6 +59,13 @@ export function definitionLines(diff: StackDiff): readonly string[] {
   ]
 }
 
+export function restartLines({ restarts }: StackDiff): readonly string[] {
+  return restarts.map(({ service, causes, volumes }) => {
+    const why = causes.length === 0 ? ' if its build gives a new image' : `, because ${causes.join(', and ')}`
+    return printable(`! ${service} restarts${why}${volumes.length === 0 ? '' : `; it has volumes at ${volumes.join(', ')}`}`)
+  })
+}
+
 function changeLines(diff: StackDiff): readonly string[] {
   return [
     ...definitionLines(diff),
@@ -67,5 +75,6 @@ function changeLines(diff: StackDiff): readonly string[] {
       ...settingDifferences(current.spec, spec).map(({ text }) => `    ${text}`),
     ]),
     ...diff.remove.map(({ name }) => `- ${name}`),
+    ...restartLines(diff),
   ]
 }

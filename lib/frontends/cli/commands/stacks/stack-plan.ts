@@ -5,7 +5,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
 import { settingDifferences } from '../../service-spec/differences.js'
 import type { CliSession } from '../../session.js'
-import { definitionLines } from './stack-confirm.js'
+import { definitionLines, restartLines } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
 import { stackProgressOptions } from './stack-progress.js'
 
@@ -65,6 +65,7 @@ export function printPlan(session: CliSession, plan: StackPlan, flags: { readonl
     ]),
     ...unchanged.filter((each) => !plans.some((other) => other.name === each)).map((each) => `${each}: no change`),
     ...plan.remove.map((service) => `${service.name}: remove, and stop ${service.running} running`),
+    ...restartLines(plan),
     `nothing was changed; to ${rollbackTo === undefined ? 'deploy' : 'roll back'} only from this state, add --if-version ${version}`,
   ]
   const removed = plan.remove.map((service) => service.name)
@@ -78,6 +79,7 @@ export function printPlan(session: CliSession, plan: StackPlan, flags: { readonl
     ...(built.length > 0 && { builtChanges }),
     unchanged,
     removed,
+    ...(plan.restarts.length > 0 && { restarts: plan.restarts }),
     ...(plan.mode === 'compose' && { mode: plan.mode }),
     ...(plan.differences.length > 0 && { differences: plan.differences }),
     ...(plan.warnings.length > 0 && { warnings: plan.warnings }),

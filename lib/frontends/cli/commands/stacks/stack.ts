@@ -49,6 +49,7 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     .option('--service <name>', 'plan a deploy with --service; may be repeated', collectValues)
     .option('--prune', 'plan a deploy with --prune')
     .addOption(pullOption())
+    .option('--no-build', 'plan a deploy with --no-build')
     .option('--routed', 'plan a deploy with --routed')
     .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')

@@ -124,7 +124,9 @@ export const serviceOps = {
   /** Gives the service's next tasks new containers. Running tasks stay. */
   'service.discardContainers': operation({ level: levelFor('containerReuse'), fields: { id: string } }, (draft, { id }) => {
     const was = serviceOf(draft, id)
-    draft.write({ kind: 'service', key: id, record: { ...was, discards: (was.discards ?? 0) + 1, updatedAtMs: draft.atMs } })
+    const dated = supports(draft.tables.cluster, 'restartsInPlace') && { discardedAtMs: draft.atMs }
+    const record = { ...was, discards: (was.discards ?? 0) + 1, updatedAtMs: draft.atMs, ...dated }
+    draft.write({ kind: 'service', key: id, record })
   }),
   /**
    * Replaces `service.create` (no `was`) and `service.update` in the log from level 2 on. The leader has validated the spec.

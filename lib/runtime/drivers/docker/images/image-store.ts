@@ -12,9 +12,11 @@ import { type LocalImage, parseImage } from '../../../../model/data/image.js'
 import { engineNameOf } from '../../../../model/data/stored-image.js'
 import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../../model/nodes/host-problem.js'
+import type { LimitController } from '../../../../model/nodes/limit-controllers.js'
 import { type Scoped, scopedImage, scopedOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
 import type { EngineCalls, EngineStore, EngineStoreHost } from '../../engine-store.js'
+import { listProcesses, signalContainers } from '../access/processes.js'
 import { Builds } from '../build/builds.js'
 import { BuildCache } from '../build/cache.js'
 import type { DockerData } from '../data/docker-data.js'
@@ -23,6 +25,7 @@ import type { EngineDisk } from '../disk/engine-disk.js'
 import type { Engine } from '../engine.js'
 import { listContainers } from '../host/list-containers.js'
 import { surveyHost } from '../host/survey-host.js'
+import { listUnnamedVolumes } from '../host/unnamed-volumes.js'
 import { inspectData } from '../inspect-data.js'
 import type { RetainedContainers } from '../reuse/retained-containers.js'
 import { listSlotVolumes } from '../slot-volumes.js'
@@ -54,6 +57,7 @@ export interface StoreDriver {
   readonly holders: Pick<HolderContainers, 'hold'>
   checkHost(): Promise<readonly HostProblem[]>
   surveyNetworks(signal: AbortSignal, hosts?: readonly string[]): Promise<EngineCalls['surveyNetworks'][1]>
+  missingControllers(): Promise<readonly LimitController[]>
   transfers(): Promise<DockerData>
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
 }
@@ -135,7 +139,13 @@ export class DockerStore implements EngineStore {
     endBuild: ({ build }) => this.#builds.end(build),
     listContainers: async ({ service }, signal) => listContainers(this.#engine(), this.#host.node, service, signal),
     surveyNetworks: async ({ hosts }, signal) => this.#driver().surveyNetworks(signal, hosts),
-    surveyHost: async (_params, signal) => surveyHost(this.#engine(), signal),
+    surveyHost: async (_params, signal) => ({
+      ...(await surveyHost(this.#engine(), signal)),
+      unenforced: await this.#driver().missingControllers(),
+    }),
+    listUnnamedVolumes: async ({ project }, signal) => listUnnamedVolumes(this.#engine(), project, signal),
+    signalContainers: async (order, signal) => signalContainers(this.#engine(), { ...order, node: this.#host.node }, signal),
+    listProcesses: async ({ service }, signal) => listProcesses(this.#engine(), { service, node: this.#host.node }, signal),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
     inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),
     listSlotVolumes: async (_params, signal) => listSlotVolumes(this.#engine(), this.#host.cluster, signal),

@@ -1,0 +1,21 @@
+/** Lists the running services that a deploy restarts, each with its reasons. Pure. */
+
+import { dataPathsOf } from '../../../model/data/storage-locations.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import { restartCausesOf } from '../../../model/spec/restart-causes.js'
+import type { PlannedRestart } from '../../../protocol/contract/stacks.js'
+import type { PreparedDeploy } from './prepare.js'
+
+export function restartsOf({ services: { update, unchanged }, recreated, rebuilt }: PreparedDeploy): readonly PlannedRestart[] {
+  return [...update, ...unchanged.map((current) => ({ current, spec: undefined }))].flatMap(({ current, spec }) => {
+    const { name, running, job } = current
+    if (running === 0 || job !== undefined) return []
+    const causes = [
+      ...(spec === undefined ? [] : restartCausesOf(current.spec, spec)),
+      ...(recreated.includes(name) ? ['new containers were requested'] : []),
+    ]
+    const isBuilt = rebuilt.includes(current)
+    if (causes.length === 0 && !isBuilt) return []
+    return { service: name, causes, isBuilt, volumes: dataPathsOf(resolveServiceSpec(current.spec).resolved) }
+  })
+}

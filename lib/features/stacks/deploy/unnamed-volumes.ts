@@ -1,0 +1,57 @@
+/** Warns of the data that a move from Docker Compose would leave behind, because Compose keeps it in volumes without a name. */
+
+import { posix } from 'node:path'
+import { isSkeinError } from '../../../base/errors.js'
+import { commandText } from '../../../base/text/command-text.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { levelFor } from '../../../model/capabilities.js'
+import { slotVolumeDisplayName } from '../../../model/data/slot-volume.js'
+import type { UnnamedVolume } from '../../../model/data/unnamed-volume.js'
+import { isContainer } from '../../../model/nodes/driver-abilities.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { modeLabels } from '../../../model/stacks/stack-mode.js'
+import type { PreparedDeploy } from './prepare.js'
+
+export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
+  const { stack, services, hosts, idle, namespace } = prepared
+  const created = services.create.filter(({ task }) => isContainer(task))
+  // The nodes are surveyed for Compose mode, and for the first deploy of a plain Compose file.
+  if (created.length === 0 || hosts.length === 0 || namespace !== undefined) return
+  const project = created[0]?.labels?.[modeLabels.project] ?? stack.name
+  const { items, unchecked } = await flow.calls
+    .call('stacks.unnamedVolumes', { project }, flow.call, { name: flow.name })
+    .catch((error: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+      return { items: [], unchecked: hosts.map(({ name }) => name) }
+    })
+  if (unchecked.length > 0 && prepared.mode === 'compose' && idle.length === 0)
+    flow.note(
+      'level',
+      `${unchecked.join(', ')}: not checked for data in Docker Compose's unnamed volumes, which needs feature level ${levelFor('unnamedVolumes')}`,
+    )
+  const known = items.length === 0 ? [] : (await flow.cluster.volumes.list(flow.call)).items.map(({ name }) => name)
+  for (const volume of items) {
+    const spec = created.find(({ name }) => name === `${stack.name}_${volume.service}`)
+    if (spec === undefined) continue
+    const { container, path, nodeName } = volume
+    const target = importTargetOf(spec, volume)
+    // The cluster knows the target once the data is imported.
+    if (target !== undefined && known.includes(target)) continue
+    const source = `${container}:${posix.join(path, '/')}.`
+    const command =
+      target === undefined
+        ? `${commandText(['docker', 'cp', '--archive', source])} DIRECTORY`
+        : `${commandText(['docker', 'cp', source, '-'])} | ${commandText(['skein', 'volume', 'import', target, '--to', nodeName, '--force'])}`
+    flow.warn(
+      'volume',
+      `${spec.name} starts without the data that Compose's container has in an unnamed volume at ${path}; to bring it along, run \`docker compose stop\` on ${nodeName}, and before \`docker compose down\`: ${command}`,
+    )
+  }
+}
+
+/** The volume that the service will have at that path. Undefined if it mounts something there that takes no import. */
+function importTargetOf({ name, task }: ServiceSpec, { path, slot }: UnnamedVolume): string | undefined {
+  const mount = task.mounts?.find(({ target }) => posix.resolve('/', target) === path)
+  if (mount !== undefined && mount.type !== 'volume') return undefined
+  return mount?.source ?? slotVolumeDisplayName({ path, scopedService: name, slot })
+}

@@ -1,0 +1,31 @@
+/** Decides which of the images that `stacks.pull` and `stacks.build` have prepared still await their deploy. */
+
+import { imageText, type RetainedService } from '../../model/stacks/retained-service.js'
+import type { ServicePin } from '../../protocol/contract/data/stack-memory.js'
+import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
+import type { StoreView } from '../../protocol/store/view.js'
+import { imagesGivenBy, presentSpecsOf } from './undone-builds.js'
+
+export function pendingImagesOf(view: StoreView, of: StackIdentity): readonly ServicePin[] {
+  const present = presentSpecsOf(view, of)
+  return view.retainedServicesOf(of).flatMap((retained) => {
+    const { name: service, prepared: pin, preparedOver } = retained
+    if (pin === undefined || wasDeployed(view, of, retained)) return []
+    // `preparedOver` is the image that the service had at the time of the pull or build. If it now has neither that nor the
+    // prepared image, the prepared one is outdated.
+    const image = imageText(present.get(service)?.task ?? {})
+    return [undefined, preparedOver, imageText(pin)].includes(image) ? { service, pin } : []
+  })
+}
+
+/** The services whose prepared image the next release forgets, before the history loses the evidence of its deploy. */
+export function spentImagesOf(view: StoreView, of: StackIdentity): readonly string[] {
+  return view.retainedServicesOf(of).flatMap((retained) => (wasDeployed(view, of, retained) ? retained.name : []))
+}
+
+/** A second deploy of the image would undo a rollback. After a failed release it is a retry. */
+function wasDeployed(view: StoreView, of: StackIdentity, { name, prepared, version }: RetainedService): boolean {
+  if (prepared === undefined) return false
+  const since = view.releasesOf(of).filter((release) => release.version > version && release.outcome === 'succeeded')
+  return since.some((release) => imagesGivenBy(view, release).get(name) === imageText(prepared))
+}

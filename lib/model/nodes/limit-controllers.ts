@@ -1,0 +1,16 @@
+/** The cgroup controllers that enforce a container's limits. Without one, Docker drops the limit, and skein rejects the task. */
+
+import type { ResolvedTask } from '../spec/service.js'
+
+export const limitControllers = ['memory', 'cpu', 'pids'] as const
+/** A cgroup controller that enforces one of a container's limits. @since 0.10.0 */
+export type LimitController = (typeof limitControllers)[number]
+
+/** Why a host without the `unenforced` controllers cannot run a task with these limits. Undefined if it can. */
+export function whyUnenforced(limit: ResolvedTask['limit'], unenforced: readonly LimitController[] = []): string | undefined {
+  const controller = unenforced.find((each) => ({ memory: limit.memoryBytes, cpu: limit.cpuNanos, pids: limit.pids })[each])
+  return (
+    controller &&
+    `the engine cannot enforce the ${controller} limit; enable the cgroup controller ${controller}, or remove the limit`
+  )
+}
