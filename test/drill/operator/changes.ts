@@ -218,7 +218,23 @@ async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`], undefined, precondition)
   if (output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
   if (output.code !== 0) return conclude(operator, shop, output, scene)
-  return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
+  const unfinished = await conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
+  return unfinished ?? deployWithoutBuild(operator, shop, scene)
+}
+
+/**
+ * After a rollback, the files still name the image that it has replaced. If the newest build made that image, a deploy of a new
+ * label must leave the restored code serving.
+ */
+async function deployWithoutBuild(operator: Operator, undone: Shop, scene: Scene): Promise<FollowUp> {
+  const { shop, built } = operator
+  const { image, build } = undone.app
+  if (build === undefined || image === shop.app.image || image !== [...built].at(-1)) return undefined
+  const app = { ...shop.app, label: `label-${operator.nextEdit()}` }
+  const output = await operator.deploy({ ...shop, app: { ...app, image, build } })
+  if (output.code === 0 && !/keeps the earlier image/.test(output.stdout + output.stderr))
+    throw new BrokenPromise('candour', `a deploy without a build did not say that it keeps ${app.image} in place of ${image}`)
+  return conclude(operator, { ...shop, app }, output, scene)
 }
 
 /**
@@ -242,7 +258,9 @@ async function rollBackStack(operator: Operator, next: Shop, scene: Scene): Prom
   const { shop } = operator
   const earlier = { ...shop, app: { ...shop.app, label: `label-${operator.nextEdit()}` } }
   const unfinished = (await deployGood(operator, earlier, scene)) ?? (await deployGood(operator, next, scene))
-  return unfinished ?? conclude(operator, earlier, await operator.skein(['stack', 'rollback', 'shop']), scene)
+  if (unfinished !== undefined) return unfinished
+  const output = await operator.skein(['stack', 'rollback', 'shop'])
+  return (await conclude(operator, earlier, output, scene)) ?? deployWithoutBuild(operator, next, scene)
 }
 
 /** Starts a rolling update, pauses it for `seconds`, checks that it is still paused, and resumes it. */
