@@ -280,7 +280,7 @@ t.test('a test restore counts the waiting queue jobs before a service starts', a
 
 t.test('a test restore waits for the services that it starts, and lists no failure of the old cluster', async (t) => {
   const functions = {
-    serve: ({ signal }: { signal: AbortSignal }) => once(signal, 'abort'),
+    serve: async ({ signal }: { signal: AbortSignal }) => void (await once(signal, 'abort')),
     crash: () => Promise.reject(new Error()),
   }
   const drivers = () => [inlineDriver({ functions })]

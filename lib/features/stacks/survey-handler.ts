@@ -54,7 +54,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
     },
     'stacks.unnamedVolumes': async ({ project }, { namespace, signal }) => {
       // As in the survey, the volumes of other tools concern only `default`.
-      const nodes = namespace === defaultNamespace ? engines.nodes([], 'docker') : []
+      const nodes = namespace === defaultNamespace ? engines.nodes() : []
       const able = nodes.filter((node) => nodeSupports(node, 'unnamedVolumes'))
       const responses = await engines.callAll(able, 'listUnnamedVolumes', { project }, lookUpMs, signal)
       const filled = responses.map(async ({ node, response: volumes }) => {
@@ -63,7 +63,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
         // A volume that could not be inspected may hold data.
         return volumes.filter((_, at) => looks?.response[at]?.state !== 'empty').map((each) => ({ ...each, nodeName: node.name }))
       })
-      const unchecked = nodes.filter((node) => !able.includes(node)).map(({ name }) => name)
+      const unchecked = nodes.filter((node) => !responses.some((each) => each.node === node)).map(({ name }) => name)
       return { items: (await Promise.all(filled)).flat(), unchecked }
     },
   }

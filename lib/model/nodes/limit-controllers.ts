@@ -2,9 +2,9 @@
 
 import type { ResolvedTask } from '../spec/service.js'
 
-export const limitControllers = ['memory', 'cpu', 'pids'] as const
 /** A cgroup controller that enforces one of a container's limits. @since 0.10.0 */
-export type LimitController = (typeof limitControllers)[number]
+export type LimitController = 'memory' | 'cpu' | 'pids'
+export const limitControllers: readonly LimitController[] = ['memory', 'cpu', 'pids']
 
 /** Why a host without the `unenforced` controllers cannot run a task with these limits. Undefined if it can. */
 export function whyUnenforced(limit: ResolvedTask['limit'], unenforced: readonly LimitController[] = []): string | undefined {

@@ -193,6 +193,7 @@ type Answering<Methods extends EngineMethod> = {
   readonly [M in Methods]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]>
 }
 
+/** The calls that a driver may leave out. The features that need them are then unavailable on its nodes. */
 type OptionalMethod =
   | 'surveyHost'
   | 'surveyNetworks'

@@ -10,6 +10,7 @@ import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { dateProblems, listFor, type ProblemVisibility } from '../../../lib/features/problems/list.js'
 import type { WorkRun } from '../../../lib/model/apps/lease.js'
+import { checksumOf } from '../../../lib/model/data/known-backups.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
@@ -329,6 +330,23 @@ t.test('the remedy for a task whose volume is on an unresponsive node says that 
   cluster.nodeState(cluster.running(db)[0]?.node ?? '', 'degraded')
   const problem = listOf(cluster, {}, { seesCluster: false }).find(({ service }) => service !== undefined)
   t.match(problem?.remedy, /the data is there, so its task waits for it/)
+})
+
+t.test('a restore is suggested for a host that is lost, but not for one that reboots', async (t) => {
+  const { cluster } = clusterOfThree(9)
+  const db = cluster.service('db', mounting(1, ['data']))
+  cluster.settle()
+  const [id = '', saved] = [cluster.running(db)[0]?.node, [checksumOf({ binding: 'data' })]]
+  cluster.apply({ op: 'backups.remember', backup: { run: 'R', target: 'T', atMs: cluster.nowMs, saved } })
+  cluster.apply({ op: 'node.shutdown', id, isShuttingDown: true })
+  cluster.nodeState(id, 'down')
+  const alertAfter = (ms: number): string => {
+    cluster.nowMs += ms
+    cluster.settle()
+    return JSON.stringify(listOf(cluster))
+  }
+  t.notMatch(alertAfter(60_000), 'volume restore')
+  t.match(alertAfter(600_000), /skein volume restore data --from URL --run R.*skein server rm/)
 })
 
 t.test('a backup problem is listed after a node problem, which may be its cause', async (t) => {

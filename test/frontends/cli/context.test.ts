@@ -5,6 +5,9 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { serverOptions } from '../../../lib/frontends/cli/commands/server.js'
+import { readContexts } from '../../../lib/frontends/cli/contexts.js'
+import { CliSession } from '../../../lib/frontends/cli/session.js'
 import { formatAccessString, makeAccessSecret } from '../../../lib/protocol/security/index.js'
 import { fakeClock, fakeDeps, run } from './fake-deps.js'
 
@@ -87,4 +90,17 @@ t.test('concurrent commands lose no context, and an abandoned lock is taken over
   writeFileSync(join(env.XDG_CONFIG_HOME, 'skein/contexts.json.lock'), '')
   await add('d', 5_000)
   t.equal((await runCommand('context ls -q', env)).text, 'a\nb\nc\nd\n')
+})
+
+t.test('the context of a test restore is stored, and the current one stays', async (t) => {
+  const deps = fakeDeps({ env: { HOME: t.testdir() } })
+  for (const line of [`context add prod ${prod}`, 'context use prod']) await run(deps, line)
+  await using session = new CliSession(deps, { format: 'table' })
+  const { onContext } = serverOptions(session, { newContext: 'restored' }, { isAdding: true, keepsCurrent: true })
+  for (const connect of [test, '']) {
+    await onContext?.({ connect, targets: ['root@spare'] })
+    const { current, contexts } = readContexts(deps)
+    t.strictSame([current, contexts.length], ['prod', connect === '' ? 1 : 2])
+  }
+  t.match(deps.out() + deps.err(), 'use it with --context restored')
 })

@@ -340,6 +340,8 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
       stats: unmeasured,
       containers: unmeasured,
+      processes: unmeasured,
+      signal: unmeasured,
       statPath: unmeasured,
       readArchive: needsPeers,
       writeArchive: unmeasured,

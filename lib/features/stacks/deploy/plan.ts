@@ -14,10 +14,10 @@ import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from 
 import { omitUndefined } from '../compose/readers.js'
 import { warnOfPlannedBuilds } from '../images/moved-tags.js'
 import { leaderRunsReleases } from '../releases.js'
+import { restartsOf } from '../restarts.js'
 import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { restartsOf } from './restarts.js'
 import { loadSource } from './source.js'
 import { emitDeployRemarks, suggestRouting, warningsSoFar } from './warnings.js'
 

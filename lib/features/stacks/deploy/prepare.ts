@@ -35,7 +35,7 @@ import { withoutRejectedImages } from '../images/rejected.js'
 import { possibleBuilds, servicesToBuild, withImagesPinned } from '../images/resolve.js'
 import { readMemory, rejectWithoutMemory } from '../memory.js'
 import { asMoved } from '../mode/context.js'
-import { newContainerNotes, routedContainerWarnings } from '../mode/new-containers.js'
+import { containerNotesOf, routedContainerWarnings } from '../mode/new-containers.js'
 import { admitLimits } from '../mode/unenforced-limits.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { groupNotes } from '../routing/group-notes.js'
@@ -187,7 +187,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...applied.remarks,
       ...mounted.flatMap(firewallWarnings),
       ...stack.services.flatMap(downtimeNotes),
-      ...(await newContainerNotes(flow, services.update, o)),
+      ...(await containerNotesOf(flow, services.update, o)),
       ...routedContainerWarnings(written.services, routed),
       ...ofGroups,
       ...periodicNotes(services),

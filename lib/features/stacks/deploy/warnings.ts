@@ -6,12 +6,12 @@ import type { Note } from '../../../model/stacks/note.js'
 import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
 import { warnOfOlderNode } from '../mode/new-containers.js'
+import { warnOfUnnamedVolumes } from '../mode/unnamed-volumes.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { RoutingHint } from '../routing/hints.js'
 import { storageWarnings } from '../storage-warnings.js'
 import { retiredDataWarnings } from './empty-data.js'
 import type { PreparedDeploy } from './prepare.js'
-import { warnOfUnnamedVolumes } from './unnamed-volumes.js'
 
 /** Emits what is known before the first write. */
 export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy): Promise<void> {

@@ -26,15 +26,22 @@ interface Update {
   readonly spec: ServiceSpec
 }
 
-export async function newContainerNotes(
+/** Leaves out the updates that stop first to keep their containers. */
+export async function containerNotesOf(
   flow: Workflow,
   updates: readonly Update[],
   o: { readonly isRollback?: boolean },
 ): Promise<readonly Remark[]> {
   const inPlace = updates.filter(({ current, spec }) => restartsInPlace(current.spec, spec))
   const kept = inPlace.length === 0 || (await isBelowLevel(flow, 'restartsInPlace')) ? [] : inPlace
+  return newContainerNotes(
+    updates.filter((update) => !kept.includes(update)),
+    o,
+  )
+}
+
+export function newContainerNotes(updates: readonly Update[], o: { readonly isRollback?: boolean }): readonly Remark[] {
   return updates.flatMap((update) => {
-    if (kept.includes(update)) return []
     const text = modeOfService(update.spec) === 'compose' ? noteOn(update, o) : undefined
     return text === undefined ? [] : { type: 'note', about: 'rollout', text }
   })

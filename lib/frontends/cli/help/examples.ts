@@ -33,6 +33,8 @@ skein compose up -d --no-deps --build web
 skein compose build --pull web
 skein compose rm --stop --force web
 skein compose ps --all
+skein compose kill -s HUP web
+skein compose top web
 skein compose port web 80
 skein compose images
 skein compose stats --no-stream

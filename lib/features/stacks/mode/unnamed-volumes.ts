@@ -10,7 +10,8 @@ import type { UnnamedVolume } from '../../../model/data/unnamed-volume.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { modeLabels } from '../../../model/stacks/stack-mode.js'
-import type { PreparedDeploy } from './prepare.js'
+import type { PreparedDeploy } from '../deploy/prepare.js'
+import { hostsFor } from './context.js'
 
 export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
   const { stack, services, hosts, idle, namespace } = prepared
@@ -24,10 +25,11 @@ export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDep
       if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
       return { items: [], unchecked: hosts.map(({ name }) => name) }
     })
-  if (unchecked.length > 0 && prepared.mode === 'compose' && idle.length === 0)
+  const unknown = unchecked.filter((node) => created.some((spec) => hostsFor(spec, { hosts }).some(({ name }) => name === node)))
+  if (unknown.length > 0 && prepared.mode === 'compose' && idle.length === 0)
     flow.note(
-      'level',
-      `${unchecked.join(', ')}: not checked for data in Docker Compose's unnamed volumes, which needs feature level ${levelFor('unnamedVolumes')}`,
+      'volume',
+      `${unknown.join(', ')}: not checked for data in Docker Compose's unnamed volumes; that needs a responsive engine, and feature level ${levelFor('unnamedVolumes')}`,
     )
   const known = items.length === 0 ? [] : (await flow.cluster.volumes.list(flow.call)).items.map(({ name }) => name)
   for (const volume of items) {
@@ -40,8 +42,8 @@ export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDep
     const source = `${container}:${posix.join(path, '/')}.`
     const command =
       target === undefined
-        ? `${commandText(['docker', 'cp', '--archive', source])} DIRECTORY`
-        : `${commandText(['docker', 'cp', source, '-'])} | ${commandText(['skein', 'volume', 'import', target, '--to', nodeName, '--force'])}`
+        ? `docker cp --archive ${commandText([source])} DIRECTORY`
+        : `docker cp ${commandText([source])} - | ${commandText(['skein', 'volume', 'import', target, '--to', nodeName, '--force'])}`
     flow.warn(
       'volume',
       `${spec.name} starts without the data that Compose's container has in an unnamed volume at ${path}; to bring it along, run \`docker compose stop\` on ${nodeName}, and before \`docker compose down\`: ${command}`,

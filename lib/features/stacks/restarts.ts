@@ -1,10 +1,10 @@
 /** Lists the running services that a deploy restarts, each with its reasons. Pure. */
 
-import { dataPathsOf } from '../../../model/data/storage-locations.js'
-import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
-import { restartCausesOf } from '../../../model/spec/restart-causes.js'
-import type { PlannedRestart } from '../../../protocol/contract/stacks.js'
-import type { PreparedDeploy } from './prepare.js'
+import { dataPathsOf } from '../../model/data/storage-locations.js'
+import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
+import { restartCausesOf } from '../../model/spec/restart-causes.js'
+import type { PlannedRestart } from '../../protocol/contract/stacks.js'
+import type { PreparedDeploy } from './deploy/prepare.js'
 
 export function restartsOf({ services: { update, unchanged }, recreated, rebuilt }: PreparedDeploy): readonly PlannedRestart[] {
   return [...update, ...unchanged.map((current) => ({ current, spec: undefined }))].flatMap(({ current, spec }) => {
