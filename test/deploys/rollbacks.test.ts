@@ -111,6 +111,9 @@ t.test('an image that was built in advance is deployed once', (t) =>
     for (let setting = 1; setting <= releasesRetained + 2; setting++) t.equal(await up(setting), good)
     await stacks.build(fileOf(0))
     t.equal(await up(0), undone, 'another build retries it')
+    await services.rollback('app_web', waiting)
+    await stacks.remove('app', { keepHistory: true })
+    t.equal(await up(0), good, 'down and up do not')
   }),
 )
 

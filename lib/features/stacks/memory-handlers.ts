@@ -17,7 +17,7 @@ import type { StackIdentity } from '../../protocol/store/resources/release/rows.
 import { anonymousPathsOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { anonymousTemplateOf } from '../volumes/slots/choice.js'
-import { pendingImagesOf } from './prepared-images.js'
+import { forgetDeployedImages, pendingImagesOf } from './prepared-images.js'
 import { fallbackImagesOf, rejectedImagesOf } from './rejected-images.js'
 import { finalReleaseResult } from './release-result.js'
 import { presentSpecsOf, undoneBuildsOf } from './undone-builds.js'
@@ -43,7 +43,8 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
         const newest = view().releasesOf(of).at(-1)
         // Once its services are gone, the release can no longer be evaluated.
         const closed = newest && { closed: { id: newest.id, verdict: finalReleaseResult(view(), newest, store.time.peek()) } }
-        return submit([{ op: 'release.down', ...of, by: callerName(view(), context), keepsHistory, ...closed }], context)
+        const down = { op: 'release.down', ...of, by: callerName(view(), context), keepsHistory, ...closed } as const
+        return submit([...forgetDeployedImages(view(), of), down], context)
       }),
   }
 }

@@ -2,6 +2,7 @@
 
 import { imageText, type RetainedService } from '../../model/stacks/retained-service.js'
 import type { ServicePin } from '../../protocol/contract/data/stack-memory.js'
+import type { Op } from '../../protocol/store/command.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { imagesGivenBy, presentSpecsOf } from './undone-builds.js'
@@ -18,9 +19,10 @@ export function pendingImagesOf(view: StoreView, of: StackIdentity): readonly Se
   })
 }
 
-/** The services whose prepared image the next release forgets, before the history loses the evidence of its deploy. */
-export function spentImagesOf(view: StoreView, of: StackIdentity): readonly string[] {
-  return view.retainedServicesOf(of).flatMap((retained) => (wasDeployed(view, of, retained) ? retained.name : []))
+/** Forgets the prepared images that were deployed, before a new release or a removal loses the evidence of that. */
+export function forgetDeployedImages(view: StoreView, of: StackIdentity): readonly Op[] {
+  const images = view.retainedServicesOf(of).flatMap((each) => (wasDeployed(view, of, each) ? { name: each.name } : []))
+  return images.length === 0 ? [] : [{ op: 'keptService.prepare', ...of, images }]
 }
 
 /** A second deploy of the image would undo a rollback. After a failed release it is a retry. */

@@ -31,7 +31,7 @@ import {
   rejectOvertaken,
   supersededDeployError,
 } from '../../../protocol/store/resources/release/fence-ops.js'
-import { spentImagesOf } from '../prepared-images.js'
+import { forgetDeployedImages } from '../prepared-images.js'
 import { rejectedImagesOf } from '../rejected-images.js'
 import { evaluateRelease } from '../release-result.js'
 import { buildsToInherit } from '../undone-builds.js'
@@ -88,7 +88,6 @@ export function releaseRunHandlers({
         const inherits = supports(view().cluster, 'undoneBuilds')
         const earlierBuilds =
           inherits && buildsToInherit(view(), ref, planner.intent.isRollback ? [] : [...planner.specs.values()])
-        const images = spentImagesOf(view(), ref).map((name) => ({ name }))
         // The run refers to specs by digest. `intent` has an action for each service. `takeovers` are the services that stop to
         // make way for a successor, each with the spec that starts it again.
         const run: ReleaseRun = {
@@ -106,7 +105,7 @@ export function releaseRunHandlers({
         const ops: readonly Op[] = [
           { op: 'release.stage', ...ref, specs },
           { op: 'release.submit', ...ref, run },
-          ...(images.length === 0 ? [] : [{ op: 'keptService.prepare', ...stackIn(stack, context), images } as const]),
+          ...forgetDeployedImages(view(), stackIn(stack, context)),
         ]
         return submit(ops, { ...context, deploy: { stack, place, release: id } })
       }),
