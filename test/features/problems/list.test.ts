@@ -9,8 +9,10 @@
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { dateProblems, listFor, type ProblemVisibility } from '../../../lib/features/problems/list.js'
+import { restoreHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import type { WorkRun } from '../../../lib/model/apps/lease.js'
 import { checksumOf } from '../../../lib/model/data/known-backups.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
@@ -336,17 +338,15 @@ t.test('a restore is suggested for a host that is lost, but not for one that reb
   const { cluster } = clusterOfThree(9)
   const db = cluster.service('db', mounting(1, ['data']))
   cluster.settle()
-  const [id = '', saved] = [cluster.running(db)[0]?.node, [checksumOf({ binding: 'data' })]]
+  const task = cluster.running(db)[0] as Task
+  const [id = '', saved] = [task.node, [checksumOf({ binding: 'data' })]]
   cluster.apply({ op: 'backups.remember', backup: { run: 'R', target: 'T', atMs: cluster.nowMs, saved } })
   cluster.apply({ op: 'node.shutdown', id, isShuttingDown: true })
   cluster.nodeState(id, 'down')
-  const alertAfter = (ms: number): string => {
-    cluster.nowMs += ms
-    cluster.settle()
-    return JSON.stringify(listOf(cluster))
-  }
-  t.notMatch(alertAfter(60_000), 'volume restore')
-  t.match(alertAfter(600_000), /skein volume restore data --from URL --run R.*skein server rm/)
+  const hintAfter = (ms: number): string => restoreHint(cluster.tables, task, cluster.nowMs + ms)
+  t.equal(hintAfter(60_000), '')
+  t.match(hintAfter(600_000), 'skein volume restore data --from URL --run R')
+  t.match(listOf(cluster), [{ remedy: /permanently lost, run skein server rm/ }])
 })
 
 t.test('a backup problem is listed after a node problem, which may be its cause', async (t) => {
