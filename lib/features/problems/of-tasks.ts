@@ -24,7 +24,7 @@ import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
-import { taskText } from '../../model/tasks/task-status.js'
+import { hasReason, taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
@@ -181,6 +181,11 @@ function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, nodeProb
   return away
 }
 
+/** A task that exits with 0 in a reused container has a longer text, with advice. */
+function completionText(task: Task): string {
+  return hasReason(task, 'finished') ? `${taskText(task)} with code 0, but should keep running` : taskText(task)
+}
+
 /** Describes a slot's problem. `ways` lists the recovery options for a task that cannot reach its volume's data. */
 function explain(context: ProblemContext, service: string, { kind, task }: SlotProblem) {
   const { view, nowMs } = context
@@ -193,7 +198,7 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotP
   }
   if (kind === 'failing' || kind === 'looping')
     return {
-      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : task.observed === 'complete' ? 'stopped' : 'failed'}${where}: ${task.observed === 'complete' ? `${taskText(task)} with code 0, but should keep running` : taskText(task)}`,
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : task.observed === 'complete' ? 'stopped' : 'failed'}${where}: ${task.observed === 'complete' ? completionText(task) : taskText(task)}`,
       remedy: task.observed === 'rejected' ? `it never ran, so fix this cause; skein task why ${name} shows details` : logs,
       ways: '',
     }
