@@ -162,6 +162,10 @@ export const capabilities = {
   postponedJobs: { level: 10, description: 'putting a job off' },
   conditionalRestarts: { level: 10, description: 'a restart with `ifVersion`' },
   routedMtus: { level: 10, description: 'deriving, probing and changing the MTU of a routed network' },
+  undoneBuilds: { level: 10, description: 'rollbacks that outlast any number of deploys without a build' },
+  restartsInPlace: { level: 10, description: 'restarts that keep the container of a routed service in Compose mode' },
+  containerSignals: { level: 10, description: '`skein compose kill` and `top`' },
+  unnamedVolumes: { level: 10, description: "warnings about data in Docker Compose's unnamed volumes" },
 } as const satisfies Record<string, CapabilityRow>
 
 export type Capability = keyof typeof capabilities

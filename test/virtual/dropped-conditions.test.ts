@@ -12,6 +12,7 @@ const warned: Record<string, [(peer: Peer, condition: object) => Promise<unknown
   'kv.delete': [({ kv }, o) => kv.delete('a', o), 'ifVersion', /skip the delete/],
   'namespaces.update': [({ namespaces }, o) => namespaces.update('team', o), 'version', /version that you have read/],
   'stacks.deploy': [({ stacks }, o) => stacks.deploy(stack, o), 'ifVersion', /version of a plan/],
+  'services.restart': [({ services }, o) => services.restart('shop_db', o), 'ifVersion', /version that you have read/],
   'stacks.rollback': [({ stacks }, o) => stacks.rollback('shop', { ...o, to: 1 }), 'ifVersion', /version of a plan/],
 }
 

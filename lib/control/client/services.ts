@@ -140,6 +140,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     scale: (ref, replicas, o) =>
       writeAndWait(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waitingCallOptions), 'scale'),
     restart(ref, o) {
+      calls.warnings.undefinedCondition('services.restart', o, 'ifVersion', 'pass the version that you have read')
       const params = () => ({ ref: refOf(ref), ...(o?.ifVersion !== undefined && { ifVersion: o.ifVersion }) })
       return writeAndWait(o, () => call('services.restart', params(), o, { own: ['wait', 'ifVersion'] }), 'restart')
     },

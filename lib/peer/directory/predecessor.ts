@@ -3,12 +3,12 @@
  * leaves a marker file. Without that file the holder is a live peer, and the new one is refused.
  */
 import { existsSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
+import { rm, writeFile } from '../../base/storage/queued-files.js'
 import type { StateDir } from './state-dir.js'
 
 export interface PredecessorDeps {

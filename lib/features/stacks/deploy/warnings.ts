@@ -6,6 +6,7 @@ import type { Note } from '../../../model/stacks/note.js'
 import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
 import { warnOfOlderNode } from '../mode/new-containers.js'
+import { warnOfUnnamedVolumes } from '../mode/unnamed-volumes.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { RoutingHint } from '../routing/hints.js'
 import { storageWarnings } from '../storage-warnings.js'
@@ -19,8 +20,9 @@ export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy
   for (const text of written.flatMap(storageWarnings)) flow.warn('volume', text)
   for (const text of prepared.sharedVolumes) flow.warn('volume', text)
   for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
-  for (const text of await retiredDataWarnings(flow, prepared.services.create, prepared.namespace)) flow.warn('volume', text)
+  for (const text of await retiredDataWarnings(flow, prepared)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
+  await warnOfUnnamedVolumes(flow, prepared)
   await warnOfOlderNode(flow, prepared.stack.services)
   await warnOfInterruptions(flow, prepared)
 }
