@@ -77,6 +77,17 @@ t.test('a rollback to another tag stays too, but a manual change of the image do
   }),
 )
 
+t.test('up does not build the newer tag again after a rollback', (t) =>
+  onSite(1, async (site) => {
+    const { stacks, digests } = await setUp(site, 'registry.test/built:v0')
+    await stacks.rollback('app')
+    t.match(textOf(await stacks.deploy(fileOf(1), { build: 'missing', pull: 'missing' })), /app_web keeps .*rolled back/)
+    t.strictSame(await digests(), [good, good])
+    await stacks.deploy(fileOf(1), { build: true, pull: 'missing' })
+    t.strictSame(await digests(), [undone, undone], 'up --build does')
+  }),
+)
+
 t.test('the fallback after a failed build does not undo the rollback of a service', (t) =>
   onSite(1, async (site) => {
     const { stacks, services } = site.client()

@@ -17,7 +17,7 @@ export interface ImagePolicy {
 }
 
 /** The stack with known images pinned, and without their builds. */
-export function withKnownImages(stack: Stack, { images }: StackMemory, { pull, build }: ImagePolicy): Stack {
+export function withKnownImages(stack: Stack, { images, undone = [] }: StackMemory, { pull, build }: ImagePolicy): Stack {
   const builders = new Set(stack.builds.map(({ service }) => service))
   const builtImages = new Set(stack.services.flatMap(({ name, task }) => (builders.has(name) ? task.image : [])))
   const knownPinOf = ({ name, task }: ServiceSpec): ImagePin | undefined => {
@@ -28,8 +28,10 @@ export function withKnownImages(stack: Stack, { images }: StackMemory, { pull, b
     // One that a file has named by its digest in the cluster says nothing about the tag.
     const isOfTag = ({ image, localImage }: ImagePin): boolean => (image.includes('@') ? localImage === undefined : isBuilt)
     const usable = images.filter(({ pin }) => standsFor(pin, task.image) && isOfTag(pin))
+    // After a rollback to an earlier tag, the image of the file's tag is not missing. Building it would undo the rollback.
+    const kept = undone.flatMap((each) => (isBuilt && tagOf(each.image) === tagOf(task.image ?? '') ? each.kept : []))
     // As on a single Docker host, a new service gets the image that other services use under the same tag.
-    return (usable.find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]))?.pin
+    return ([...usable, ...kept].find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]))?.pin
   }
   const pins = new Map(stack.services.map((spec) => [spec.name, knownPinOf(spec)]))
   return {
