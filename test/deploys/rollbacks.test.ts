@@ -105,6 +105,19 @@ t.test('the fallback after a failed build does not undo the rollback of a servic
   }),
 )
 
+t.test('a rollback outlasts a failed deploy of another image', (t) =>
+  onSite(1, async (site) => {
+    const { stacks, digests } = await setUp(site)
+    await stacks.rollback('app')
+    const deploy = { update_config: { monitor: '1s', failure_action: 'rollback' }, restart_policy: { max_attempts: 1 } }
+    const bad = { image: 'registry.test/built:bad', deploy }
+    const text = JSON.stringify({ services: { web: bad, worker: bad } })
+    await t.rejects(stacks.deploy({ name: 'app', text }), { code: 'ERR_SKEIN_ROLLED_BACK' })
+    for (const setting of [1, 2]) await stacks.deploy(fileOf(setting), noBuild)
+    t.strictSame(await digests(), [good, good])
+  }),
+)
+
 t.test('an image that was built in advance is deployed once', (t) =>
   onSite(1, async (site) => {
     const { stacks, services } = site.client()

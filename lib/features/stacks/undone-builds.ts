@@ -56,12 +56,20 @@ export function imagesGivenBy(view: StoreView, release: Release): ReadonlyMap<st
 
 /** Releases below the feature level of `earlierBuilds` inherit nothing, so the whole history is read. */
 function newestBuildsOf(view: StoreView, of: StackIdentity): readonly DeployedBuild[] {
+  const present = presentSpecsOf(view, of)
   let builds: readonly DeployedBuild[] = []
   for (const release of view.releasesOf(of)) {
     const { builtImages = [], earlierBuilds = builds } = release.run ?? {}
     const given = builtImages.length + earlierBuilds.length === 0 ? [] : [...imagesGivenBy(view, release)]
+    // A release drops the services to which it will give another image. If that did not last, they count again.
+    const hasReverted = (name: string): boolean =>
+      !given.some(([each, image]) => each === name && image === imageText(present.get(name)?.task ?? {}))
+    const inherited = earlierBuilds.map((build) => {
+      const reverted = builds.find(({ image }) => image === build.image)?.services.filter(hasReverted) ?? []
+      return { ...build, services: [...build.services, ...reverted] }
+    })
     builds = [
-      ...earlierBuilds.filter(({ image }) => !builtImages.some((built) => tagOf(built) === tagOf(image))),
+      ...inherited.filter(({ image }) => !builtImages.some((built) => tagOf(built) === tagOf(image))),
       ...[...new Set(builtImages)].map((image) => ({ image, release: release.number, services: [] })),
     ].map((build) => {
       const users = given.flatMap(([name, image]) => (image === build.image ? name : []))
