@@ -129,6 +129,8 @@ t.test("a plan and the first up name the data in Compose's unnamed volumes", asy
     t.match(said, 'docker cp shop-broker-1:/broker/data/. - | skein volume import /skein-image/broker/data@shop_broker.1 --to n1')
     t.match(said, 'docker cp shop-broker-1:/logs/. - | skein volume import shop_logs --to n1')
     t.notMatch(said, ':/data')
+    // MySQL keeps a link to its socket among its data. Before the first up there is nothing that an import should replace.
+    t.match(said, line.includes('plan') ? '--to n1 --outside-links\n' : /replaces what .* --to n1 --outside-links --force\n/)
   }
   t.notMatch(await cli('compose up -d'), /docker cp/)
 })

@@ -90,6 +90,7 @@ export interface PreparedDeploy extends AppliedMode {
   readonly idle: readonly ServiceSpec[]
   /** The last specs of the services that the stack remembers as removed. */
   readonly removed: readonly ServiceSpec[]
+  readonly isPlan: boolean
   /** The stopped services that the deploy starts. */
   readonly starts: readonly Service[]
 }
@@ -214,6 +215,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       [...memory.removed, ...current.filter((each) => each.stopped)].some((each) => each.name === name),
     ),
     removed: memory.removed,
+    isPlan: o.isPlan === true,
     isPartial,
     lacksServices: others.some(({ name }) => !running.has(name)),
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],

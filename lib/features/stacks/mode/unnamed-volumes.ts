@@ -32,6 +32,8 @@ export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDep
       `${unknown.join(', ')}: not checked for data in Docker Compose's unnamed volumes; that needs a responsive engine, and feature level ${levelFor('unnamedVolumes')}`,
     )
   const known = items.length === 0 ? [] : (await flow.cluster.volumes.list(flow.call)).items.map(({ name }) => name)
+  // A deploy starts the service before the user can import. After a plan the volume is still empty, or must not be overwritten.
+  const [force, effect] = prepared.isPlan ? [[], ''] : [['--force'], ', which replaces what the service has written there since']
   for (const volume of items) {
     const spec = created.find(({ name }) => name === `${stack.name}_${volume.service}`)
     if (spec === undefined) continue
@@ -43,10 +45,10 @@ export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDep
     const command =
       target === undefined
         ? `docker cp --archive ${commandText([source])} DIRECTORY`
-        : `docker cp ${commandText([source])} - | ${commandText(['skein', 'volume', 'import', target, '--to', nodeName, '--force'])}`
+        : `docker cp ${commandText([source])} - | ${commandText(['skein', 'volume', 'import', target, '--to', nodeName, '--outside-links', ...force])}`
     flow.warn(
       'volume',
-      `${spec.name} starts without the data that Compose's container has in an unnamed volume at ${path}; to bring it along, run \`docker compose stop\` on ${nodeName}, and before \`docker compose down\`: ${command}`,
+      `${spec.name} starts without the data that Compose's container has in an unnamed volume at ${path}; to bring it along${effect}, run \`docker compose stop\` on ${nodeName}, and before \`docker compose down\`: ${command}`,
     )
   }
 }
