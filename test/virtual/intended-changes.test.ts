@@ -24,14 +24,13 @@ async function setUp(t: Test) {
     unenforced: [] as NonNullable<EngineCalls['surveyHost'][1]['unenforced']>,
     ofCompose: [] as EngineCalls['listUnnamedVolumes'][1],
   }
-  const inline = inlineDriver({
-    functions: {
-      serve: async ({ signal }) => {
-        state.starts++
-        await once(signal, 'abort')
-      },
+  const functions = {
+    async serve({ signal }: { readonly signal: AbortSignal }) {
+      state.starts++
+      await once(signal, 'abort')
     },
-  })
+  }
+  const inline = inlineDriver({ functions })
   const calls: Partial<EngineStore['calls']> = {
     surveyHost: async () => ({ machines: [], networks: [], unenforced: state.unenforced }),
     listVolumes: async () => [],
@@ -54,7 +53,11 @@ async function setUp(t: Test) {
     abilities: ['images', 'mounts', 'networks'],
     store: { calls: calls as EngineStore['calls'], connect() {} },
   }
-  const peer = await startPeer(t, { name: 'n1', listen: '127.0.0.1:0', drivers: [docker] })
+  const peer = await startPeer(t, {
+    name: 'n1',
+    listen: '127.0.0.1:0',
+    drivers: [docker, { ...inlineDriver({ functions }), name: 'process' }],
+  })
   await eventually('the feature level has risen', async () => (await peer.clusterStatus()).level === releaseLevel)
   const [cwd, manager] = [t.testdir({ Dockerfile: 'FROM scratch' }), await peer.invite('manager')]
   const write = (services: object, more = {}) =>
@@ -144,6 +147,13 @@ t.test('a limit that the host cannot enforce is named by the plan, and stops no 
   t.match(await cli('stack plan'), /shop_wiki cannot start on n1: .*cannot enforce the memory limit/)
   t.match(await cli('compose up -d', 1), /cannot enforce the memory limit.*nothing was changed/)
   t.strictSame([state.starts, (await peer.services.get('shop_wiki')).running], [1, 1])
+  const limited = { deploy: { resources: { limits: { memory: '256m' } } } }
+  write({
+    wiki: { ...app, cpus: 1 },
+    plain: { command: 'serve', 'x-skein-driver': 'process', ...limited },
+    idle: { ...app, deploy: { ...limited.deploy, replicas: 0 } },
+  })
+  t.notMatch(await cli('compose up -d'), /cannot start/, 'neither a process nor a service without replicas needs the engine')
 })
 
 t.test('a worker says where to deploy', async (t) => {

@@ -1,6 +1,8 @@
 /** Finds the services whose limits none of their nodes can enforce. A node would reject such a task after the old one has stopped. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { driverOf } from '../../../model/nodes/driver-abilities.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { whyUnenforced } from '../../../model/nodes/limit-controllers.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -19,8 +21,10 @@ export function admitLimits(
 ): readonly Remark[] {
   if (!hosts.some(({ unenforced }) => unenforced?.length)) return []
   const texts = written.flatMap((spec) => {
-    const [own, { limit }] = [hostsFor(spec, { hosts }), resolveServiceSpec(spec).resolved.task]
-    const reasons = own.map(({ unenforced }) => whyUnenforced(limit, unenforced))
+    const [own, { task, mode }] = [hostsFor(spec, { hosts }), resolveServiceSpec(spec).resolved]
+    if (mode.replicas === 0 && spec.autoscale === undefined) return []
+    // The survey describes a node's container engine, and not its other drivers.
+    const reasons = own.map((host) => whyUnenforced(task.limit, engineDriverOf(host) === driverOf(task) ? host.unenforced : []))
     if (own.length === 0 || reasons.includes(undefined)) return []
     return `${spec.name} cannot start on ${own.map(({ name }) => name).join(', ')}: ${reasons[0]}`
   })
