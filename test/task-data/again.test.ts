@@ -52,6 +52,23 @@ t.test('down and up do not warn about a retired volume at a path that has had a 
   )
 })
 
+t.test("a plan and a deploy mark the restart of a database in the image's VOLUME", async (t) => {
+  await runScenario(
+    { kind: 'database', operation: 'remove', variant: 'plain' },
+    async ({ site, cluster: { stacks, services } }) => {
+      await services.remove('db', { wait: true })
+      await stacks.deploy(stackOf('shop'))
+      for (const { host, container } of site.running()) site.write(host, container, [markerFile, 'PG_VERSION'])
+      await site.sleep(120_000)
+      const pg = { image: 'registry.test/store:v1', environment: ['EDITION=2'] }
+      const edited = { name: 'shop', text: JSON.stringify({ services: { pg } }) }
+      const { restarts } = await stacks.plan(edited)
+      t.match(restarts, [{ service: 'shop_pg', volumes: ['/data'] }])
+      await stacks.deploy(edited, { confirm: (diff) => t.strictSame(diff.restarts, restarts) })
+    },
+  )
+})
+
 t.test('a move fails if its target dies, and the replica starts elsewhere without the data', async (t) => {
   await runScenario(
     { kind: 'image', operation: 'move', variant: 'plain' },

@@ -31,6 +31,7 @@ import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
 import { leaderRunsReleases, releasesOver, requireLevel } from '../releases.js'
+import { restartsWithDatabases } from '../restarts.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
 import { serviceChangesOf } from './admit.js'
@@ -104,6 +105,7 @@ export async function deployLoaded(
       confirm(
         structuredClone({
           ...diffOf(first),
+          restarts: await restartsWithDatabases(flow, first),
           warnings: warningsSoFar(flow, first.stack),
           ...(target && { rollbackTo: target.number }),
         }),

@@ -14,7 +14,7 @@ import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from 
 import { omitUndefined } from '../compose/readers.js'
 import { warnOfPlannedBuilds } from '../images/moved-tags.js'
 import { leaderRunsReleases } from '../releases.js'
-import { restartsOf } from '../restarts.js'
+import { restartsOf, restartsWithDatabases } from '../restarts.js'
 import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
@@ -54,6 +54,7 @@ export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOp
     : await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
   return {
     ...diffOf(prepared),
+    restarts: await restartsWithDatabases(flow, prepared),
     ...(prepared.starts.length > 0 && { hasChanges: true }),
     warnings: warningsSoFar(flow, stack),
     services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined),
