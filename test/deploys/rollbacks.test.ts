@@ -77,6 +77,17 @@ t.test('a rollback to another tag stays too, but a manual change of the image do
   }),
 )
 
+t.test('up does not build the newer tag again after a rollback', (t) =>
+  onSite(1, async (site) => {
+    const { stacks, digests } = await setUp(site, 'registry.test/built:v0')
+    await stacks.rollback('app')
+    t.match(textOf(await stacks.deploy(fileOf(1), { build: 'missing', pull: 'missing' })), /app_web keeps .*rolled back/)
+    t.strictSame(await digests(), [good, good])
+    await stacks.deploy(fileOf(1), { build: true, pull: 'missing' })
+    t.strictSame(await digests(), [undone, undone], 'up --build does')
+  }),
+)
+
 t.test('the fallback after a failed build does not undo the rollback of a service', (t) =>
   onSite(1, async (site) => {
     const { stacks, services } = site.client()
@@ -91,6 +102,19 @@ t.test('the fallback after a failed build does not undo the rollback of a servic
     await t.rejects(stacks.deploy(file(nowhere)), { code: 'ERR_SKEIN_ROLLED_BACK' })
     await stacks.deploy(file({}), noBuild)
     t.equal((await services.get('app_web')).spec.task.image, `${tag}@${good}`)
+  }),
+)
+
+t.test('a rollback outlasts a failed deploy of another image', (t) =>
+  onSite(1, async (site) => {
+    const { stacks, digests } = await setUp(site)
+    await stacks.rollback('app')
+    const deploy = { update_config: { monitor: '1s', failure_action: 'rollback' }, restart_policy: { max_attempts: 1 } }
+    const bad = { image: 'registry.test/built:bad', deploy }
+    const text = JSON.stringify({ services: { web: bad, worker: bad } })
+    await t.rejects(stacks.deploy({ name: 'app', text }), { code: 'ERR_SKEIN_ROLLED_BACK' })
+    for (const setting of [1, 2]) await stacks.deploy(fileOf(setting), noBuild)
+    t.strictSame(await digests(), [good, good])
   }),
 )
 

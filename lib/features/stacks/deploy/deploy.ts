@@ -32,6 +32,7 @@ import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
 import { checkHostPortsOfDeploy } from '../mode/host-ports.js'
 import { leaderRunsReleases, releasesOver, requireLevel } from '../releases.js'
+import { restartsWithDatabases } from '../restarts.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
 import { serviceChangesOf } from './admit.js'
@@ -111,6 +112,7 @@ export async function deployLoaded(
       confirm(
         structuredClone({
           ...diffOf(first),
+          restarts: await restartsWithDatabases(flow, first),
           warnings: warningsSoFar(flow, first.stack),
           ...(target && { rollbackTo: target.number }),
         }),
