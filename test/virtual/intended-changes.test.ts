@@ -3,7 +3,7 @@
  * Docker engine is a fake. The CLI runs in this process, on virtual time.
  */
 
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -24,10 +24,11 @@ async function setUp(t: Test) {
     unenforced: [] as NonNullable<EngineCalls['surveyHost'][1]['unenforced']>,
     ofCompose: [] as EngineCalls['listUnnamedVolumes'][1],
   }
+  const exits = new EventEmitter()
   const functions = {
     async serve({ signal }: { readonly signal: AbortSignal }) {
       state.starts++
-      await once(signal, 'abort')
+      await Promise.race([once(signal, 'abort'), once(exits, 'exit')])
     },
   }
   const inline = inlineDriver({ functions })
@@ -43,6 +44,7 @@ async function setUp(t: Test) {
     listUnnamedVolumes: async ({ project }) => (project === 'shop' ? state.ofCompose : []),
     async signalContainers({ signal }) {
       state.signals.push(signal)
+      if (signal === 'SIGTERM') clock.after(5_000, () => exits.emit('exit'))
       return [{ name: 'box', hasExited: signal === 'SIGKILL' }]
     },
     listProcesses: async () => [{ name: 'box', titles: ['PID', 'CMD'], processes: [['7', 'serve --all']] }],
@@ -179,4 +181,14 @@ t.test('compose kill and top', async (t) => {
   await cli('compose kill web')
   t.match(await peer.services.get('shop_web'), { running: 0, stopped: Object }, 'as under Compose, it is not restarted')
   t.match(await peer.services.get('shop_db'), { running: 1 })
+})
+
+t.test('a container that takes its time to exit on a signal stays stopped too', async (t) => {
+  const { peer, write, cli } = await setUp(t)
+  write({ web: { ...app, restart: 'always' } })
+  await cli('compose up -d')
+  t.match(await cli('compose kill -s INT web'), /shop_web still runs.*compose stop/)
+  t.match(await peer.services.get('shop_web'), { running: 1, stopped: undefined })
+  t.match(await cli('compose kill -s TERM web'), 'got SIGTERM, and stopped')
+  t.match(await peer.services.get('shop_web'), { running: 0, stopped: Object })
 })

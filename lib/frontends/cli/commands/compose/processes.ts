@@ -1,7 +1,9 @@
 /** `skein compose kill` and `top`, which signal and list the processes of the project's containers. */
 
 import type { Command } from 'commander'
+import { pause } from '../../../../base/pause.js'
 import { isContainer } from '../../../../model/nodes/driver-abilities.js'
+import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import { parseSignal } from '../../../../model/tasks/signals.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
@@ -16,6 +18,10 @@ interface KillFlags {
   readonly signal: string
   readonly yes?: boolean
 }
+
+/** The signals that ask a program to exit, by name and by number. */
+const exitSignals = ['SIGINT', 'SIGQUIT', 'SIGKILL', 'SIGTERM', '2', '3', '9', '15']
+const pollMs = 250
 
 export function addProcessCommands(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('kill [service...]'))
@@ -34,10 +40,15 @@ async function kill(session: CliSession, refs: readonly string[], flags: KillFla
   const targets = selected.filter(({ name }) => named.includes(name))
   await confirmRemote(session, `send ${signal} to ${refs.join(', ') || stack}`, flags)
   const { tasks, services } = await session.cluster()
-  const signalOne = async ({ id, name, job }: Service) => {
+  const signalOne = async (service: Service) => {
+    const { id, name, job } = service
+    const awaited = exitSignals.includes(signal) ? await runningTasksOf(session, service) : []
     const { items } = await tasks.signal(id, signal, session.call)
     // Docker applies no restart policy to a container that it has signalled. A job's run just fails, and its schedule goes on.
-    const hasExited = items.length > 0 && items.every((each) => each.hasExited) && job === undefined
+    const hasExited =
+      items.length > 0 &&
+      job === undefined &&
+      (items.every((each) => each.hasExited) || (await awaitExit(session, service, awaited)))
     return { name, containers: items, stopped: hasExited ? await services.stop(id, session.call) : undefined }
   }
   // One failure must not end the command before it has stopped the services that have exited.
@@ -54,6 +65,22 @@ async function kill(session: CliSession, refs: readonly string[], flags: KillFla
   )
   session.output.value({ stack, signal, items }, lines.length === 0 ? 'there is no container to signal' : lines, [])
   return exitCodes.done
+}
+
+async function runningTasksOf(session: CliSession, { id }: Service): Promise<readonly string[]> {
+  const { items } = await (await session.cluster()).tasks.list({ service: id }, session.call)
+  return items.flatMap((task) => (task.observed === 'running' ? task.id : []))
+}
+
+/** Resolves with true if all these tasks exit within the service's grace period. */
+async function awaitExit(session: CliSession, service: Service, tasks: readonly string[]): Promise<boolean> {
+  if (tasks.length === 0) return false
+  for (let leftMs = resolveServiceSpec(service.spec).resolved.task.stopGraceMs; leftMs > 0; leftMs -= pollMs) {
+    await pause(session.deps.clock, pollMs, session.signal)
+    if (!(await runningTasksOf(session, service)).some((id) => tasks.includes(id))) return true
+  }
+  session.output.warn(`${service.name} still runs; if it exits later, its restart policy applies, so use skein compose stop`)
+  return false
 }
 
 async function top(session: CliSession, refs: readonly string[]): Promise<ExitCode> {
