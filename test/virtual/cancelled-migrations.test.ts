@@ -5,11 +5,12 @@
  */
 import { once } from 'node:events'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { inlineDriver, restoreBackup, writeBackup } from '../../lib/index.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { depends_on, job, resultCodeOf } from './migrating-shop.js'
 import { stackOf, startRecordingCluster } from './stopping.js'
-import { eventually, freshDir, pass, startCluster, startPeer } from './support.js'
+import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
 // Each row is: a name, the migration's `deploy` settings, and whether the deploy call waits. Through `depends_on`, `web` starts
 // only after `migrate` has completed.
@@ -24,7 +25,7 @@ for (const [kind, deploy, wait] of [
     const shop = (version: number) =>
       stackOf({ migrate: { command: `work m${version} 3000`, deploy }, web: { command: `serve v${version}`, depends_on } })
     const messages: string[] = []
-    const onWarning = (text: string): void => void (text.includes('cancelled') && messages.push(text))
+    const onWarning = (text: string): void => void (text.includes('does not repeat') && messages.push(text))
     await stacks.deploy(shop(1))
     const ended = resultCodeOf(stacks.deploy(shop(2), { wait }))
     await eventually('the migration runs', async () => log.includes('+m2'))
@@ -41,6 +42,45 @@ for (const [kind, deploy, wait] of [
     await stacks.stop('shop', { onWarning })
     t.equal(messages.length, 1, 'a completed migration is not cancelled')
   })
+
+/** Stops the stack during the migration of a detached deploy, which has already written version 2 of the other services. */
+async function stopDuringMigration(t: Test, othersOf: (version: number) => Parameters<typeof stackOf>[0]) {
+  const cluster = await startRecordingCluster(t)
+  const { stacks } = cluster.client
+  const shop = (version: number) => stackOf({ migrate: { command: `work m${version} 3000`, deploy: job }, ...othersOf(version) })
+  await stacks.deploy(shop(1))
+  await stacks.deploy(shop(2), { wait: false })
+  await eventually('the migration runs', async () => cluster.log.includes('+m2'))
+  await stacks.stop('shop')
+  cluster.takeEvents()
+  return cluster
+}
+
+t.test('a start fails if a version that does not need the cancelled migration crashes', async (t) => {
+  const optional = { migrate: { ...depends_on.migrate, required: false } }
+  const { client } = await stopDuringMigration(t, (version) => ({
+    web: { command: `serve v${version}`, depends_on },
+    mail: { command: version === 1 ? 'serve mail' : 'crash mail', depends_on: optional },
+  }))
+  await t.rejects(client.stacks.start('shop'), { code: 'ERR_SKEIN_ROLLED_BACK', message: /shop_mail/ })
+})
+
+t.test('the start of one service after a cancelled migration waits for the earlier version, and warns', async (t) => {
+  const { client, takeEvents } = await stopDuringMigration(t, (version) => ({
+    web: { command: `serve v${version}`, depends_on },
+    mail: { command: `serve mail${version}`, depends_on },
+    proxy: { command: `serve proxy${version}`, depends_on: ['web'] },
+  }))
+  const warnings: string[] = []
+  const started = client.services.start('shop_web', { wait: true, onWarning: (text) => void warnings.push(text) })
+  t.equal(await resultCodeOf(started), 'succeeds')
+  t.strictSame(takeEvents(), ['+v1'])
+  t.match(warnings, [/shop_web starts without its update: .*cancelled by a stop/])
+  const deps = fakeDeps({ env: { SKEIN_CONNECT: await client.invite('manager') }, clock, connect })
+  t.equal(await run(deps, 'service start shop_mail shop_proxy'), 0)
+  t.strictSame(takeEvents().sort(), ['+mail1', '+proxy1'])
+  t.match(deps.err(), /shop_mail starts without its update/)
+})
 
 // A pre-deploy task is a command that must succeed before a service's new version starts. Each row is the update's failure
 // action, and whether `stacks.start` comes before the next deploy.

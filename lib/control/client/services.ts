@@ -23,7 +23,7 @@ import { changedSpec, checkChange, updateService } from './update-service.js'
 import { unconfirmedRoutes } from './waiting/routes.js'
 
 /** `Services` without its multi-step methods, which `workflowsOver` adds. */
-export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop'>
+export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop' | 'start'>
 
 /** Replaces the paths of the caller's host in a spec by digests, and back. */
 export interface SpecFiles {
@@ -144,7 +144,6 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
       const params = () => ({ ref: refOf(ref), ...(o?.ifVersion !== undefined && { ifVersion: o.ifVersion }) })
       return writeAndWait(o, () => call('services.restart', params(), o, { own: ['wait', 'ifVersion'] }), 'restart')
     },
-    start: (ref, o) => writeAndWait(o, () => call('services.start', { ref: refOf(ref) }, o, waitingCallOptions), 'scale'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref: refOf(ref), forMs: o?.forMs ?? holdMsMax }, o, {

@@ -16,7 +16,7 @@ import type { PlainServices } from './services.js'
 import { addressesOf } from './waiting/addresses.js'
 import { waitForGoals } from './waiting/goals.js'
 import { waitForServices } from './waiting/services.js'
-import { stopService } from './waiting/stops.js'
+import { startService, stopService } from './waiting/stops.js'
 
 export function workflowsOver(deps: ClientDeps, services: PlainServices): Pick<Cluster, 'services' | 'level' | 'waitFor'> {
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
@@ -35,6 +35,7 @@ export function workflowsOver(deps: ClientDeps, services: PlainServices): Pick<C
   return {
     services: {
       ...services,
+      start: async (ref, o) => await startService(deps, refOf(ref), o),
       stop: (ref, o) => stopService(deps, refOf(ref), o),
       wait: (changed, o) => waitForServices(deps, changed, o),
       async addresses(service, o) {

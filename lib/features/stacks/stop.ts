@@ -3,11 +3,10 @@
  * that it depends on, and start in the reverse order.
  */
 
-import { pause } from '../../base/pause.js'
 import type { ClientDeps } from '../../control/client/calls.js'
-import { isHeldBack } from '../../control/client/follow/canary-wait.js'
 import { goalAfter, type ServiceChangeKind } from '../../control/client/follow/goals.js'
 import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
+import { withServingVersions } from '../../control/client/waiting/cancelled-updates.js'
 import { followAll, throwMostSevere } from '../../control/client/waiting/goals.js'
 import { ServiceOutcomes } from '../../control/client/waiting/service-outcomes.js'
 import { cancellationText, stopGoals } from '../../control/client/waiting/stops.js'
@@ -27,8 +26,6 @@ import { warnOfLocalCopies } from './local-copies.js'
 import { checkHostPortsOfStart } from './mode/host-ports.js'
 import { getStack, runsOf } from './read.js'
 import { requestOf } from './releases.js'
-
-const verdictPollMs = 200
 
 type Options = StackServicesOptions | undefined
 
@@ -159,25 +156,6 @@ async function endOfTasks(flow: Workflow, { id, running, spec }: Service): Promi
  */
 function isCancelledMigration({ cancelled, spec }: Service): boolean {
   return cancelled === true && spec.preDeploy === undefined
-}
-
-/**
- * An update that awaits a cancelled migration or pre-deploy task fails once its service starts, and the earlier version serves.
- * Returns such services as they are after that, so that the start waits for the earlier version.
- * @param written In start order.
- */
-async function withServingVersions(flow: Workflow, written: readonly Service[]): Promise<readonly Service[]> {
-  const [blocked, services] = [new Set<string>(), [] as Service[]]
-  for (let service of written) {
-    if (service.cancelled || dependenciesOf(service.spec).some((name) => blocked.has(name))) blocked.add(service.name)
-    while (blocked.has(service.name) && service.rollout?.phase === 'updating' && !isHeldBack(service)) {
-      await pause(flow.clock, verdictPollMs, flow.call.signal)
-      flow.throwIfOver()
-      service = await flow.cluster.services.get(service.id, flow.call)
-    }
-    services.push(service)
-  }
-  return services
 }
 
 function inStartOrder(services: readonly Service[]): readonly Service[] {

@@ -267,7 +267,6 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     },
     services: {
       ensure: needsPeers,
-      start: needsPeers,
       sendFiles: async (spec) => spec,
       rollback: needsPeers,
       pauseRollout: needsPeers,

@@ -10,6 +10,7 @@ import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../..
 import type { ClientDeps } from '../calls.js'
 import { goalUnlessStopped, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
 import { Workflow } from '../workflow.js'
+import { withServingVersions } from './cancelled-updates.js'
 import { warnOfImageVolumes } from './image-volumes.js'
 import { warnOfLocalSnapshots } from './local-snapshots.js'
 import { warnOfRetainedFiles } from './retained-files.js'
@@ -41,7 +42,7 @@ export async function waitForServices(
       ? goalOfRollout(service)
       : goalUnlessStopped(after ?? kindOfWrite(service), service)
   const outcomes = new ServiceOutcomes(flow)
-  for (const service of changed) outcomes.add(service)
+  for (const service of after === 'scale' ? await withServingVersions(flow, changed) : changed) outcomes.add(service)
   try {
     if (after === 'nothing') await outcomes.wait(goalOf)
     else {

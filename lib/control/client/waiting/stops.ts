@@ -1,11 +1,14 @@
-/** The client's `services.stop`, and the wait until the tasks of stopped services have exited. */
+/** The client's `services.stop` and `start`, and the wait until the tasks of stopped services have exited. */
 
 import { preDeployLabels } from '../../../model/spec/one-off.js'
 import type { WaitingCall } from '../../../protocol/contract/call.js'
+import { signalOf } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { NamedGoal, ServiceOutcome } from '../../../protocol/contract/waiting.js'
 import { type ClientDeps, waitingCallOptions } from '../calls.js'
+import { goalUnlessStopped } from '../follow/goals.js'
 import { Workflow } from '../workflow.js'
+import { withServingVersions } from './cancelled-updates.js'
 import { reachAll } from './goals.js'
 
 export async function stopService(deps: ClientDeps, ref: string, o: WaitingCall | undefined): Promise<Service> {
@@ -16,6 +19,17 @@ export async function stopService(deps: ClientDeps, ref: string, o: WaitingCall 
   for (const text of service.warnings ?? []) deps.warnings.ofResult(text, 'rollout', o)
   const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
   return outcome?.service ?? service
+}
+
+export async function startService(deps: ClientDeps, ref: string, o: WaitingCall | undefined): Promise<Service> {
+  const flow = new Workflow(deps, 'services.start', o, waitingCallOptions.own)
+  const start = async (): Promise<Service> => {
+    const started = await deps.call('services.start', { ref }, o, waitingCallOptions)
+    const [serving = started] = o?.wait === true ? await withServingVersions(flow, [started]) : []
+    return serving
+  }
+  const service = await deps.done(o, start, (started) => goalUnlessStopped('scale', started))
+  return o?.wait === true ? await deps.cluster.services.get(service.id, signalOf(o)) : service
 }
 
 export function cancellationText({ name, spec, why }: Service): string {
