@@ -193,14 +193,45 @@ t.test('a backup skips the same data after compose down, until another service u
   t.strictSame(await saved(), [`${dir}/cache@shop_db.1`, 'shop_db'])
 })
 
-t.test('a stack that has moved starts, although another service has taken its host port on the former node', async (t) => {
-  const { client } = await setUp(t, { ...services, web: { ...services.web, ports: ['8080:80'] } })
-  await client.stacks.move('shop', 'h2')
-  await client.stacks.stop('shop')
-  const ports = [{ target: 80, published: 8080, mode: 'host' } as const]
-  const [task, placement] = [{ image: base.image, command: ['serve'] }, { constraints: ['node.name == h1'] }]
-  await client.services.create({ name: 'heir', task, ports, placement }, { wait: true })
-  await t.resolves(client.stacks.start('shop'))
+t.test('a backup after compose down holds the data of a renamed service that no longer skips it', async (t) => {
+  const db = { ...base, volumes: ['db:/db'] }
+  const { client, dir, target } = await setUp(t, { trial: { ...db, 'x-skein-backup': { volumes: { '/db': 'skip' } } } })
+  await client.stacks.remove('shop', { keepHistory: true })
+  await client.stacks.deploy(projectIn(dir, { db }))
+  await client.stacks.remove('shop', { keepHistory: true })
+  t.strictSame((await client.backups.run(target)).volumes, ['shop_db'])
+})
+
+t.test(
+  'a stack that has moved starts and rolls back, although another service has taken its host port on the former node',
+  async (t) => {
+    const web = { ...services.web, ports: ['8080:80'] }
+    const { client, dir } = await setUp(t, { ...services, web })
+    await client.stacks.deploy(projectIn(dir, { ...services, web: { ...web, environment: ['EDITION=2'] } }))
+    await client.stacks.move('shop', 'h2')
+    await client.stacks.stop('shop')
+    const ports = [{ target: 80, published: 8080, mode: 'host' } as const]
+    const [task, placement] = [{ image: base.image, command: ['serve'] }, { constraints: ['node.name == h1'] }]
+    await client.services.create({ name: 'heir', task, ports, placement }, { wait: true })
+    await t.resolves(client.stacks.start('shop'))
+    await t.resolves(client.stacks.rollback('shop'))
+  },
+)
+
+t.test('a service that only waits for a host port does not keep its holder from being deployed', async (t) => {
+  const members = { web: { ...base, ports: ['8080:80'] } }
+  const { client, dir } = await setUp(t, members)
+  const on = (published: number) => ({
+    name: 'edge',
+    task: { image: base.image, command: ['serve'] },
+    ports: [{ target: 80, published, mode: 'host' } as const],
+    placement: { constraints: ['node.name == h1'] },
+    update: { order: 'start-first', onFailure: 'pause' } as const,
+  })
+  await client.services.create(on(8081), { wait: true })
+  await client.services.ensure(on(8080))
+  await pass(5_000)
+  await t.resolves(client.stacks.deploy(projectIn(dir, members)))
 })
 
 t.test('a node that is down keeps its stack, and a restore after its removal brings the stack along', async (t) => {

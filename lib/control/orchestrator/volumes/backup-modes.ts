@@ -70,20 +70,21 @@ export function backupModesOf(view: StoreView): (binding: string) => DataMode {
 }
 
 /**
- * The bindings that `compose down` has left without a service, and for which all removed services that name a mode chose `skip`.
- * The other modes do not matter then, because nothing writes the data.
+ * The bindings that `compose down` has left without a service, and for which all their removed services chose `skip`. One that
+ * names no mode may have taken over the data from the one that skipped it. The other modes do not matter then, because nothing writes the data.
  */
 function skippedWhileDown(view: StoreView): ReadonlySet<string> {
   const skips = new Map<string, boolean>()
+  if (![...view.retainedServices()].some(({ removed }) => removed?.backupModes !== undefined)) return new Set()
   for (const retained of view.retainedServices()) {
     const { removed } = retained
-    if (removed?.backupModes === undefined) continue
+    if (removed === undefined) continue
     const { resolved } = resolveServiceSpec(removed)
     const spec = { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespaceOf(retained)) } }
     for (let slot = 1; slot <= Math.max(1, spec.mode.replicas); slot++)
       for (const { target, data } of storageLocationsOf(spec, [], { service: '', slot })) {
         const mode = mountBackupAt(removed, target)?.mode
-        if (mode === undefined || data === undefined || namespaceOfData(view, data.name) !== namespaceOf(retained)) continue
+        if (data === undefined || namespaceOfData(view, data.name) !== namespaceOf(retained)) continue
         skips.set(data.name, mode === 'skip' && skips.get(data.name) !== false)
       }
   }

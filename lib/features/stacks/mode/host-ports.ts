@@ -26,18 +26,24 @@ type NodeTest = (task: Task, spec: ServiceSpec) => Promise<boolean>
  * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE
  */
 export function checkHostPortsOfDeploy(flow: Workflow, specs: readonly ServiceSpec[], pruned: readonly Service[]): Promise<void> {
-  return rejectTaken(flow, specs, pruned, async (task, spec) => task.nodeName === spec.labels?.[modeLabels.node])
+  // The specs of a rollback can name a node that the stack has left since.
+  return rejectTaken(flow, specs, pruned, async ({ node, nodeName }, { labels = {} }) => {
+    return nodeName === labels[modeLabels.node] && node === ((await presentNodeOf(flow, labels[stackLabel] ?? '')) ?? node)
+  })
 }
 
-/** After a move, the services' labels name the stack's former node, so the leader is asked. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+/** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
 export function checkHostPortsOfStart(flow: Workflow, stack: string, services: Iterable<Service>): Promise<void> {
   const specs = Array.from(services, ({ spec }) => spec)
-  return rejectTaken(flow, specs, [], async (task) => {
-    const request = { stack, machine: machineId(), networks: [], sources: [] }
-    const { items } = await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name })
-    // Only the stack's node has `awaited`.
-    return items.some(({ node, awaited }) => node === task.node && awaited !== undefined)
-  })
+  return rejectTaken(flow, specs, [], async ({ node }) => node === (await presentNodeOf(flow, stack)))
+}
+
+/** After a move, the services' labels name the stack's former node, so the leader is asked. Undefined for a new stack. */
+async function presentNodeOf(flow: Workflow, stack: string): Promise<string | undefined> {
+  const request = { stack, machine: machineId(), networks: [], sources: [] }
+  const { items } = await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name })
+  // Only the stack's node has `awaited`.
+  return items.find(({ awaited }) => awaited !== undefined)?.node
 }
 
 async function rejectTaken(
