@@ -266,6 +266,7 @@ const apps: Record<string, Row> = {
   'locks.with': withOwnName(noop, o),
   'locks.list': read(o),
   singleton: withOwnName(noop, { leaseMs: 10_000 }),
+  onStop: call(noop),
   cron: { input: ({ name }) => [`${name}-cron`, '0 0 1 1 *', noop, { timezone: 'UTC' }] },
   'duties.list': read(o),
   'duties.run': missing(o),
