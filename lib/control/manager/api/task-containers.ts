@@ -75,7 +75,7 @@ function nodesOf(view: StoreView, { spec }: Service, tasks: readonly Task[]): re
 function runningNodesOf(view: StoreView, service: Service, action: string): readonly Node[] {
   if (!isContainer(service.spec.task)) {
     const message = `${service.spec.name} runs no containers, so skein cannot ${action}; use skein task exec`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'driver' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'driver', reason: 'unsupported' })
   }
   const tasks = [...view.tasksOfService(service.id)].filter(
     ({ desired, observed }) => desired === 'running' && !isTerminal(observed),

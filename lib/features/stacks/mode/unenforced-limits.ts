@@ -29,5 +29,8 @@ export function admitLimits(
     return `${spec.name} cannot start on ${own.map(({ name }) => name).join(', ')}: ${reasons[0]}`
   })
   if (isPlan || texts.length === 0) return texts.map((text) => ({ type: 'warning', about: 'placement', text }))
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', `${texts.join('; ')}; nothing was changed`, { what: 'limit' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', `${texts.join('; ')}; nothing was changed`, {
+    what: 'limit',
+    reason: 'unsupported',
+  })
 }
