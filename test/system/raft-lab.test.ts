@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Page } from 'playwright-core'
 import t from 'tap'
 import { checkLink } from '../../lib/lab/raft-lab/check-link.js'
 import { lessons } from '../../lib/lab/raft-lab/lessons.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
+import { accessibilityViolations, pressByKeyboard, sidewaysOverflows } from '../support/page-checks.js'
 
 t.setTimeout(240_000)
 const published = fileURLToPath(new URL('../../npm/', import.meta.url))
@@ -35,15 +35,6 @@ const walkThroughSlides = `new Promise((loaded) => setTimeout(loaded)).then(() =
   }
   return ['the lesson does not end']
 })`
-
-/** Reaches a button with the Tab key alone, and presses it. */
-async function pressButton(page: Page, label: string): Promise<void> {
-  for (let tabs = 0; tabs < 100; tabs++) {
-    if ((await page.evaluate('document.activeElement.textContent')) === label) return page.keyboard.press('Enter')
-    await page.keyboard.press('Tab')
-  }
-  throw new Error(`Tab does not reach "${label}"`)
-}
 
 t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'skein-lab-'))
@@ -76,7 +67,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
   await t.test('works by keyboard', longTimeout, async (t) => {
     await visit('#servers=3&script=0:timeout:1')
     for (const label of ['Step', 'Slow disk', 'S3: open', 'RequestVote S1 → S3', 'Delay', 'Double'])
-      await pressButton(page, label)
+      await pressByKeyboard(page, label)
     t.match(await page.evaluate('location.hash'), /slow:1,\d+:block:1:3,\d+:delay:2,\d+:double:2/)
     // Step back, and fork: `f` discards the actions after the current time.
     await page.keyboard.press('ArrowLeft')
@@ -100,6 +91,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.locator('.disc').first().click()
     await page.getByRole('button', { name: 'Drop' }).click()
     t.match(await page.evaluate('location.hash'), '30:block:1:2,30:cut:2:3,30:drop:1')
+    t.match(await page.textContent('.notes'), 'RequestVote S1 → S2 (message 1) is dropped.')
     const middle = (top!.y + right!.y) / 2
     await drag(top!.x - 200, middle, top!.x + 200, middle)
     t.match(await page.evaluate('location.hash'), '30:drop:1,30:split:2:3&', 'a stroke through the ring is one action')
@@ -189,6 +181,26 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
       t.ok(ring !== null && ring.width > 300 && ring.y + ring.height <= 667, `${fragment} ${JSON.stringify(ring)}`)
     }
     t.ok(Number(await page.evaluate('parseFloat(getComputedStyle(document.querySelector("output")).fontSize)')) >= 14)
+  })
+
+  await t.test('a phone shows a challenge’s task, the ring and the server’s buttons together', longTimeout, async (t) => {
+    await page.setViewportSize({ width: 390, height: 844 })
+    await visit('#challenge=figure-8')
+    const parts = ['.challenge', '#ring', '.server-actions', '.time']
+    const boxes = await Promise.all(parts.map((part) => page.locator(part).boundingBox()))
+    const edges = [0, ...boxes.flatMap((box) => [box!.y, box!.y + box!.height]), 844].map(Math.round)
+    t.same(
+      edges,
+      edges.toSorted((a, b) => a - b),
+    )
+    t.same([await sidewaysOverflows(page), await accessibilityViolations(page)], [[], []])
+  })
+
+  await t.test('names both leaders, calls a write a write, and explains the discs', longTimeout, async (t) => {
+    await visit(lessons[3]!.link.replace(/&at=\d+/, '&at=1050'))
+    t.equal(await page.textContent('output'), 'S3 leads term 2, and S1 leads term 1')
+    t.notMatch(await page.textContent('body'), /propose/i)
+    t.match(await page.getByRole('list', { name: 'Legend of messages' }).textContent(), /A AppendEntries/)
   })
 
   await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', longTimeout, async (t) => {

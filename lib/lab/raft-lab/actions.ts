@@ -11,6 +11,7 @@ import { randomBelow } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
 import { type ExplanationFlags, namesOf } from './explain.js'
 import { type LabAction, type ScriptVerb, serversMax, serversMin } from './link.js'
+import { titleOf } from './message-names.js'
 import { delayMs, type InFlightMessage } from './network.js'
 import { diskMs, electionTick, type LabServer } from './server.js'
 
@@ -149,7 +150,9 @@ function onRunning(label: string, action: (server: LabServer, cluster: LabCluste
 function onFlight(label: string, action: (flight: InFlightMessage, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     const flight = cluster.network.flights.get(id)
-    cluster.annotate(`Message ${id} is ${flight === undefined ? 'not under way' : label}.`)
+    cluster.annotate(
+      flight === undefined ? `Message ${id} is not under way.` : `${titleOf(flight.message)} (message ${id}) is ${label}.`,
+    )
     if (flight !== undefined) action(flight, cluster)
   }
 }

@@ -54,8 +54,13 @@ export class LabCluster {
 
   /** The running leader with the highest term. */
   get leader(): LabServer | undefined {
+    return this.leaders[0]
+  }
+
+  /** Every running server that believes that it leads, the newest term first. */
+  get leaders(): LabServer[] {
     const leaders = [...this.servers.values()].filter(({ power, node }) => power === 'up' && node.raft.state === 'StateLeader')
-    return leaders.sort((a, b) => b.node.raft.term - a.node.raft.term)[0]
+    return leaders.sort((a, b) => b.node.raft.term - a.node.raft.term)
   }
 
   addServer(): number {
@@ -162,7 +167,7 @@ export class LabCluster {
     if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND'))
       this.annotate(`S${server.id} ignores a reply from a non-member.`, 'thesis §4.1')
     else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED'))
-      this.annotate(`S${server.id} refuses the proposal (${error.reason}).`, 'thesis §6.2')
+      this.annotate(`S${server.id} refuses the request (${error.reason}).`, 'thesis §6.2')
     else if (error instanceof SkeinBug || error instanceof RaftError) {
       // An erased disk or a rule that is off breaks Raft's assumptions. A real peer stops in the same way when it notices.
       server.crash()

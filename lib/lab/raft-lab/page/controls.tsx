@@ -130,16 +130,16 @@ export function TimeControls({ player }: PlayerProps) {
 }
 
 export function ClusterControls({ player }: PlayerProps) {
-  const { leader, areTimersHeld, violations } = player.timeline.cluster
+  const { leader, leaders, areTimersHeld, violations } = player.timeline.cluster
   const [violation] = violations
-  const status = leader === undefined ? 'No leader' : `S${leader.id} leads term ${leader.node.raft.term}`
+  const status = leaders.map(({ id, node }) => `S${id} leads term ${node.raft.term}`).join(', and ') || 'No leader'
   return (
     <>
       <h2 class={violation && 'headline'}>
         <output>{violation ? `${brokenText(violation.property)}. ${reasonOf(violation)}` : status}</output>
       </h2>
-      <div class="row">
-        <Button onUse={() => player.propose()}>Propose</Button>
+      <div class="row cluster-actions">
+        <Button onUse={() => player.propose()}>{actionLabels.propose}</Button>
         <Button isOff={leader === undefined} onUse={() => player.crashLeader()}>
           Crash leader
         </Button>
@@ -181,7 +181,7 @@ export function ServerControls({ player }: PlayerProps) {
     )
   }
   return (
-    <section class="panel stack" aria-label="Selected server">
+    <section class="panel stack selected-server" aria-label="Selected server">
       <div class="row">
         <Choice
           label="Server"
@@ -193,15 +193,13 @@ export function ServerControls({ player }: PlayerProps) {
           {isDown ? power : role} · term {term} · committed {commit} · applied {applied.length}
         </span>
       </div>
-      <div class="row">
+      <div class="server-actions">
         {power === 'crashed' ? action('restart') : action('crash')}
         {power === 'paused' ? action('resume') : action('pause', isDown)}
         {diskSpeed === 'slow' ? action('fast') : action('slow')}
         {action('wipe')}
         {action('split')}
         {action('timeout', cannotCampaign)}
-      </div>
-      <div class="row">
         {action('propose', isDown)}
         {action('read', isDown)}
         {action('snapshot', isDown)}

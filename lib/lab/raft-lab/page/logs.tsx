@@ -22,7 +22,8 @@ export function Logs({ player }: PlayerProps) {
   return (
     <section class={servers.length <= 5 ? 'panel logs tall' : 'panel logs'} style={{ '--rows': servers.length }}>
       <h2>Logs</h2>
-      <div class="scroll" ref={scroller}>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the logs */}
+      <div class="scroll" tabIndex={0} ref={scroller}>
         <table>
           <thead>
             <tr>

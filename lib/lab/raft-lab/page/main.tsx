@@ -10,6 +10,7 @@ import { render } from 'preact'
 import { builtInCourse, type Course } from '../course.js'
 import { ChallengeCard, LessonCard } from './cards.js'
 import { ClusterControls, Header, RuleSwitches, ServerControls, TimeControls } from './controls.js'
+import { Legend } from './legend.js'
 import { Logs } from './logs.js'
 import { Messages, OpenedMessage } from './messages.js'
 import { Departures, Lamps, Notes, Requests } from './panels.js'
@@ -33,6 +34,7 @@ function Lab({ player }: PlayerProps) {
           <ClusterControls player={player} />
           <div id="ring" />
           <OpenedMessage player={player} />
+          <Legend />
           <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
         </section>
         <div class="column">
@@ -48,8 +50,8 @@ function Lab({ player }: PlayerProps) {
       </main>
       <footer class="muted">
         Keys: <kbd>Space</kbd> play or pause, <kbd>←</kbd> <kbd>→</kbd> step, <kbd>1</kbd>–<kbd>9</kbd> select, <kbd>P</kbd>{' '}
-        propose, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal, <kbd>F</kbd> fork, <kbd>R</kbd> the lesson's rule, <kbd>M</kbd>{' '}
-        presenting mode. Sections (§) refer to the extended Raft paper,{' '}
+        write, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal lines, <kbd>F</kbd> fork, <kbd>R</kbd> the lesson's rule,{' '}
+        <kbd>M</kbd> presenting mode. Sections (§) refer to the extended Raft paper,{' '}
         <cite>In Search of an Understandable Consensus Algorithm</cite>, unless they name Diego Ongaro's thesis,{' '}
         <cite>Consensus: Bridging Theory and Practice</cite>.
       </footer>

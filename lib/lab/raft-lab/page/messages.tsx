@@ -1,6 +1,7 @@
 /** The panels of the Raft lab's page that list the messages in transit, and let the user inspect, drop, delay or duplicate one. */
 import type { Message, MessageType } from '../../../raft/core/index.js'
 import { formatLabSeconds } from '../link.js'
+import { titleOf } from '../message-names.js'
 import type { InFlightMessage } from '../network.js'
 import { cellOf } from '../server.js'
 import { thesisDeviations } from '../thesis-deviations.js'
@@ -10,38 +11,25 @@ import { Button } from './widgets.js'
 /** A server that resumes after a long pause answers hundreds of messages at once. */
 const flightsShown = 100
 
-type Kind = readonly [sign: string, name: string, content: (m: Message) => string]
-
 const lastEntry = (m: Message) => `The candidate's log ends at index ${m.index}, in term ${m.logTerm}.`
 const voteText = (m: Message) => (m.reject ? 'Refused.' : 'Granted.')
 const entries = (m: Message) => m.entries.map((entry) => cellOf(entry).text).join(', ') || 'no entry'
 
-const kinds: Partial<Record<MessageType, Kind>> = {
-  MsgVote: ['V', 'RequestVote', lastEntry],
-  MsgVoteResp: ['✓', 'Vote reply', voteText],
-  MsgPreVote: ['?', 'PreVote', lastEntry],
-  MsgPreVoteResp: ['✓', 'PreVote reply', voteText],
-  MsgApp: [
-    'A',
-    'AppendEntries',
-    (m) => `Carries ${entries(m)}, after entry ${m.index} of term ${m.logTerm}. Commit index ${m.commit}.`,
-  ],
-  MsgAppResp: [
-    '✓',
-    'Append reply',
-    (m) => (m.reject ? `Entry ${m.index} does not match; try ${m.rejectHint}.` : `The log matches up to entry ${m.index}.`),
-  ],
-  MsgHeartbeat: ['', 'Heartbeat', (m) => `Resets the election timer. Commit index ${m.commit}. ${thesisDeviations.heartbeats}`],
-  MsgHeartbeatResp: ['', 'Heartbeat reply', () => 'The sender still follows this leader.'],
-  MsgSnap: ['S', 'InstallSnapshot', (m) => `The state up to entry ${m.snapshot?.index} of term ${m.snapshot?.term}.`],
-  MsgTimeoutNow: ['T', 'TimeoutNow', () => 'The leader asks its successor to campaign at once.'],
-  MsgProp: ['W', 'Forwarded write', (m) => `Carries ${entries(m)}.`],
-  MsgReadIndex: ['R', 'Forwarded read', () => 'Asks the leader for an index that is safe to read at.'],
-  MsgReadIndexResp: ['✓', 'Read reply', (m) => `The read may be answered once entry ${m.index} is applied.`],
-}
-
-export function signOf(message: Message): string {
-  return message.reject ? '✕' : (kinds[message.type]?.[0] ?? '')
+const contents: Partial<Record<MessageType, (m: Message) => string>> = {
+  MsgVote: lastEntry,
+  MsgVoteResp: voteText,
+  MsgPreVote: lastEntry,
+  MsgPreVoteResp: voteText,
+  MsgApp: (m) => `Carries ${entries(m)}, after entry ${m.index} of term ${m.logTerm}. Commit index ${m.commit}.`,
+  MsgAppResp: (m) =>
+    m.reject ? `Entry ${m.index} does not match; try ${m.rejectHint}.` : `The log matches up to entry ${m.index}.`,
+  MsgHeartbeat: (m) => `Resets the election timer. Commit index ${m.commit}. ${thesisDeviations.heartbeats}`,
+  MsgHeartbeatResp: () => 'The sender still follows this leader.',
+  MsgSnap: (m) => `The state up to entry ${m.snapshot?.index} of term ${m.snapshot?.term}.`,
+  MsgTimeoutNow: () => 'The leader asks its successor to campaign at once.',
+  MsgProp: (m) => `Carries ${entries(m)}.`,
+  MsgReadIndex: () => 'Asks the leader for an index that is safe to read at.',
+  MsgReadIndexResp: (m) => `The read may be answered once entry ${m.index} is applied.`,
 }
 
 export function flightsOf(player: Player): InFlightMessage[] {
@@ -84,7 +72,7 @@ export function OpenedMessage({ player }: PlayerProps) {
         {message.term > 0 && `, term ${message.term}`}
       </strong>
       <p>
-        {kinds[message.type]?.[2](message)} Due at {formatLabSeconds(dueMs)}.
+        {contents[message.type]?.(message)} Due at {formatLabSeconds(dueMs)}.
       </p>
       <div class="row">
         <Button onUse={() => player.perform('drop', id)}>Drop</Button>
@@ -93,8 +81,4 @@ export function OpenedMessage({ player }: PlayerProps) {
       </div>
     </section>
   )
-}
-
-function titleOf({ type, from, to }: Message): string {
-  return `${kinds[type]?.[1] ?? type} S${from} → S${to}`
 }

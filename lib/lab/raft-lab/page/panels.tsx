@@ -42,7 +42,8 @@ export function Notes({ player }: PlayerProps) {
       {annotations.length === 0 && (
         <p class="muted">All servers start as followers. The arc around each one is its election timer.</p>
       )}
-      <ol class="scroll" aria-live={player.isPlaying ? 'off' : 'polite'}>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the notes */}
+      <ol class="scroll" tabIndex={0} aria-live={player.isPlaying ? 'off' : 'polite'}>
         {newestFirst.map(({ atMs, text, section, breach, departure }, age) => (
           <li key={annotations.length - age} class={atMs === newestFirst[0]!.atMs ? 'latest' : ''}>
             <small>{formatLabSeconds(atMs)}</small>

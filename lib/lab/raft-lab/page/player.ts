@@ -2,6 +2,7 @@
  * The controller of the Raft lab's page, which runs in the browser. The URL fragment (the link) encodes the whole simulated run,
  * so any moment can be shared. A `telling` is one of a lesson's two scripted runs: with or without the Raft rule that it teaches.
  */
+import { actionLabels } from '../action-labels.js'
 import type { Challenge } from '../challenges.js'
 import { type Course, resolveLink } from '../course.js'
 import type { Lesson, LessonRun } from '../lessons.js'
@@ -226,7 +227,7 @@ export class Player {
 
   perform(verb: ScriptVerb, ...args: number[]): void {
     if (!this.allows(verb)) {
-      this.#showNotice(`The challenge does not allow the action "${verb}".`)
+      this.#showNotice(`The challenge does not allow the action "${actionLabels[verb]}".`)
       return
     }
     this.notice = ''

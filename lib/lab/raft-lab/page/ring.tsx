@@ -3,15 +3,18 @@
  * moving discs. Dragging across lines cuts or restores them.
  */
 import { useRef, useState } from 'preact/hooks'
+import { signOf } from '../message-names.js'
 import { type InFlightMessage, progressOf } from '../network.js'
 import type { LabServer } from '../server.js'
+import { type Circle, spreadDiscs } from '../spread-discs.js'
 import { distance, onCircle, type Point, pathThrough, pointAlong, segmentsIntersect, sideOfLine } from './geometry.js'
-import { flightsOf, signOf } from './messages.js'
+import { flightsOf } from './messages.js'
 import type { Player, PlayerProps } from './player.js'
 import { termColour } from './widgets.js'
 
 const ringRadius = 165
 const serverRadius = 36
+const arrowLength = 6
 /** A shorter drag counts as a click. */
 const dragMin = 10
 const hexagon = `${pathThrough(...[0, 1, 2, 3, 4, 5].map((corner) => onCircle(corner / 6, serverRadius)))}Z`
@@ -19,6 +22,14 @@ const hexagon = `${pathThrough(...[0, 1, 2, 3, 4, 5].map((corner) => onCircle(co
 interface Place extends Point {
   readonly id: number
   readonly server: LabServer
+}
+
+/** A message on its way. `radius` includes the arrow on its rim. */
+interface PlacedDisc extends Circle {
+  readonly flight: InFlightMessage
+  readonly from: Place
+  readonly to: Place
+  readonly progress: number
 }
 
 /** The picture of the cluster. Everything that a pointer can do here also has a button elsewhere. */
@@ -54,8 +65,8 @@ export function Ring({ player }: PlayerProps) {
       {locations.map((location) => (
         <ServerMark key={location.id} player={player} place={location} />
       ))}
-      {flightsOf(player).map((flight) => (
-        <Disc key={flight.id} player={player} flight={flight} places={locations} />
+      {discsOf(player, locations).map((disc) => (
+        <Disc key={disc.flight.id} player={player} disc={disc} />
       ))}
       {stroke && <path class="stroke" d={stroke} />}
     </svg>
@@ -131,15 +142,27 @@ function ServerMark({ player, place: { x, y, id, server } }: PlayerProps & { pla
   )
 }
 
-function Disc({ player, flight, places }: PlayerProps & { flight: InFlightMessage; places: readonly Place[] }) {
+function discsOf(player: Player, places: readonly Place[]): PlacedDisc[] {
+  const scale = scaleOf(player)
+  const discs = flightsOf(player).flatMap((flight) => {
+    const [from, to] = [flight.message.from, flight.message.to].map((end) => places.find(({ id }) => id === end))
+    if (from === undefined || to === undefined) return []
+    const progress = player.motionMs === undefined ? 0.4 : progressOf(flight, player.motionMs)
+    const radius = (discRadiusOf(flight) + arrowLength) * scale
+    const margin = serverRadius * scale + radius
+    const point = pointAlong(from, to, margin + progress * (distance(from, to) - 2 * margin), 6 * scale)
+    return [{ ...point, radius, flight, from, to, progress }]
+  })
+  return spreadDiscs(
+    discs,
+    places.map(({ x, y }) => ({ x, y, radius: serverRadius * scale })),
+  )
+}
+
+function Disc({ player, disc: { x, y, flight, from, to, progress } }: PlayerProps & { disc: PlacedDisc }) {
   const { id, message } = flight
-  const [from, to] = [message.from, message.to].map((end) => places.find((location) => location.id === end))
-  if (from === undefined || to === undefined) return null
-  const progress = player.motionMs === undefined ? 0.4 : progressOf(flight, player.motionMs)
-  const margin = serverRadius * scaleOf(player)
-  const { x, y } = pointAlong(from, to, margin + progress * (distance(from, to) - 2 * margin), 6 * scaleOf(player))
   const sign = signOf(message)
-  const radius = sign === '' ? 5 : 9
+  const radius = discRadiusOf(flight)
   const tip = (ahead: number, aside: number) =>
     pointAlong({ x: 0, y: 0 }, { x: to.x - from.x, y: to.y - from.y }, radius + ahead, aside)
   const isDoomed = player.timeline.cluster.network.isBlocked(from.id, to.id)
@@ -155,11 +178,15 @@ function Disc({ player, flight, places }: PlayerProps & { flight: InFlightMessag
       }}
     >
       <circle class={id === player.messageId ? 'target selected' : 'target'} r={15} />
-      <path d={pathThrough(tip(0, 4), tip(6, 0), tip(0, -4))} />
+      <path d={pathThrough(tip(0, 4), tip(arrowLength, 0), tip(0, -4))} />
       <circle r={radius} />
       <text y={4}>{sign}</text>
     </g>
   )
+}
+
+function discRadiusOf({ message }: InFlightMessage): number {
+  return signOf(message) === '' ? 5 : 9
 }
 
 function applyDrag(player: Player, locations: readonly Place[], start: Point, end: Point): void {
