@@ -98,6 +98,7 @@ const named = {
     'system/chores/',
     'system/compose-mode/',
     'system/dashboard-many-logs',
+    'system/dashboard-pages',
     'system/dashboard-queues',
     'system/docs-site',
     'system/frozen-disk',

@@ -53,9 +53,12 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
   }
 
   await t.test('an alert links to the dead jobs, whose data and stack traces are shown as text', async (t) => {
+    await linkTo('Queues').click()
     await page.getByRole('cell', { name: '100,000' }).waitFor()
-    await saveScreenshots(page, 'overview')
-    await linkTo('Queue mail has 25 dead jobs').click()
+    await saveScreenshots(page, 'queues')
+    await linkTo('Overview').click()
+    await page.getByText('Queue mail has 25 dead jobs').click()
+    await linkTo('Queue mail').click()
     await linkTo('bounce/3').click()
     await page.reload()
     await job.getByText(`body: '${markup}'`).waitFor()
@@ -164,8 +167,11 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
       const { page, problems } = await openPage(browser, url, { viewport: { width: 320, height: 640 } })
       await page.getByLabel('Access key').fill((await shop.access.create({ name: role, role })).key)
       await page.keyboard.press('Enter')
+      await page.getByRole('link', { name: 'Queues', exact: true }).click()
+      const sections = role === 'viewer' ? ['Overview', 'Services', 'Nodes', 'Queues', 'Events'] : ['Queues']
       const queues = page.getByRole('region', { name: 'Queues' }).getByRole('link')
       t.equal(await queues.textContent(), `shop/${odd}`)
+      t.strictSame(await page.getByRole('navigation', { name: 'Sections' }).getByRole('link').allTextContents(), sections)
       await queues.click()
       if (role === 'viewer') await page.getByText('Jobs can hold private data.').waitFor()
       else {

@@ -45,14 +45,17 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
   await t.test('an operator scales, rolls back, restarts, promotes and drains by keyboard', async (t) => {
     await confirm('Scale web', '3')
     await page.getByText('3 / 3').waitFor()
-    t.match(await panel('Timeline').locator('li', { hasText: 'web scaled' }).textContent(), /by operator/)
+    t.match(
+      await panel('Recent events').locator('li', { hasText: 'Service web was scaled from 2 to 3' }).textContent(),
+      /by operator/,
+    )
     await manager.services.update('web', (spec) => ({ ...spec, task: { ...task, env: { A: 'hush' } } }))
     await panel('Versions').getByText('+ task.env.A').waitFor()
     t.match(await confirm('Roll back web to version 1'), '− task.env.A')
     t.notMatch(await page.content(), 'hush')
     t.equal((await manager.services.get('web')).spec.task.env, undefined)
     await confirm('Restart web')
-    await panel('Timeline').getByText('web restarted').waitFor()
+    await panel('Recent events').getByText('web was restarted').waitFor()
     await manager.services.wait([await manager.services.get('web')])
     const update = { monitorMs: 50, canary: { promote: 'manual' } } as const
     await manager.services.update('web', (spec) => ({ ...spec, update, task: { ...task, env: { B: 'c' } } }))
@@ -76,6 +79,8 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     await go('services/bill')
     t.match(await confirm('Run now bill'), /runs now/)
     await panel('Runs').getByText('succeeded').waitFor()
+    t.match(await panel('Versions').textContent(), /Current version/)
+    t.notMatch(await panel('Versions').textContent(), /\d/, 'a run of a job is no new version')
     await go('stacks/blog')
     t.match(await confirm('Roll back blog to release 1'), 'blog_shell is updated')
     await panel('Releases').getByText('restores release 1').waitFor()
@@ -165,6 +170,9 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
         .locator('.problems .bad', { hasText: new RegExp(`\\b${dead}\\b`) })
         .first()
         .waitFor()
+    }
+    await page.getByRole('link', { name: 'Nodes', exact: true }).click()
+    for (const dead of [name, second.name]) {
       // The class `old` marks a page whose data is stale, and `silent` an unresponsive node.
       await page.locator(`main.old .node.silent[aria-label=${dead}]`).waitFor()
     }
@@ -180,10 +188,8 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
       mode: { replicas: 3_000 },
       placement: { constraints: ['node.labels.gpu == yes'] },
     })
-    // The page replaces the list when it has loaded, so a key press could find the focus gone.
-    await panel('Needs attention')
-      .getByRole('link', { name: /^big/ })
-      .evaluate((link) => link.click())
+    await page.locator('main .problem summary', { hasText: /^big/ }).press('Enter')
+    await panel('Needs attention').getByRole('link', { name: 'Service big' }).press('Enter')
     await panel('Tasks').getByText('Show more (2990 left)').waitFor()
     t.match(await panel('Needs attention').textContent(), /gpu|constraint/)
     t.ok((await page.locator('*').count()) < 1_000)

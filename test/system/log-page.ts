@@ -83,6 +83,7 @@ async function runLogPageTests(t: Test, count: number): Promise<void> {
 
   await t.test('a crash shows its last lines, and leads to its log', async (t) => {
     await go('')
+    await page.locator('main .problem summary', { hasText: 'broken' }).press('Enter')
     await page.locator('.last-lines', { hasText: 'no database' }).waitFor()
     await page.getByRole('link', { name: 'Logs of broken.1' }).press('Enter')
     await log.getByText('no database').waitFor()

@@ -7,13 +7,13 @@
 export const piecesMax = 64
 
 /** Control sequences, control strings and other escapes (ECMA-48 §5.3 to §5.6), single controls, and marks that reorder text. */
-const codes =
+export const terminalCodes =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it finds
   /\x1b(?:\[[0-?]*[ -/]*[@-~]|[\]PX^_][^\x07\x1b\n]*(?:\x07|\x1b\\)|[ -/]*[0-~])|[\0-\x08\v\f\x0e-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]|\r$/gm
 
 /** Removes a terminal's codes. No code reaches over a line break, so the text may hold many lines. */
 export function plainText(text: string): string {
-  return text.replace(codes, '').replaceAll('\r', ' ')
+  return text.replace(terminalCodes, '').replaceAll('\r', ' ')
 }
 
 export type LogField = readonly [name: string, value: string]

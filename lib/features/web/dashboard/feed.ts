@@ -28,7 +28,7 @@ const problemsEveryMs = 1_000
 const queuesEveryMs = 1_000
 const usageEveryMs = 2_000
 /** Task events have their own limit, so that a crash loop cannot push out the record of who changed what. */
-const eventsRetained = { tasks: 50, others: 500 }
+const eventsRetained = { tasks: 200, others: 500 }
 
 export class DashboardFeed {
   readonly tables = new DashboardTables()

@@ -11,6 +11,7 @@ import { LogPosition } from '../../../model/tasks/log-position.js'
 import { piecesMax, plainText } from '../../../model/tasks/log-text.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { LogLine, LogSearchOptions } from '../../../protocol/contract/insight/logs.js'
+import { styleChangesOf } from './log-colours.js'
 import type { LogBatch, LogRow } from './protocol.js'
 
 type Source = (options: LogSearchOptions) => AsyncIterable<LogLine>
@@ -143,7 +144,9 @@ class LinePieceJoiner {
 
 function rowOf(pieces: readonly LogLine[]): LogRow {
   const { at, task, node, stream } = pieces[0] as LogLine
-  return { atMs: at.getTime(), task, node, stream, text: plainText(pieces.map(({ text }) => text).join('')) }
+  const line = pieces.map(({ text }) => text).join('')
+  const styles = styleChangesOf(line)
+  return { atMs: at.getTime(), task, node, stream, text: plainText(line), ...(styles.length > 0 && { styles }) }
 }
 
 async function collect(response: AsyncIterable<LogLine>) {

@@ -66,6 +66,8 @@ export interface ServiceRow {
   /** Prefixed with the namespace outside `default`, like `name`. */
   readonly stack: string | undefined
   readonly mode: string
+  /** Each run of a job raises its version, so the page does not show the number. */
+  readonly isJob: boolean
   /** The range of autoscaling, or a job's schedule. */
   readonly policy: string | undefined
   /** The autoscaling targets per task. */
@@ -235,6 +237,9 @@ export interface TablePatch {
   readonly removed: readonly string[]
 }
 
+/** From this position in a line's text on, these CSS classes apply. */
+export type StyleChange = readonly [at: number, classes: string]
+
 /** A whole line, without control codes. */
 export interface LogRow {
   readonly atMs: number
@@ -242,6 +247,8 @@ export interface LogRow {
   readonly node: string
   readonly stream: 'stdout' | 'stderr'
   readonly text: string
+  /** Absent if the line has no colours. */
+  readonly styles?: readonly StyleChange[]
   /** The line's end is not written yet, or lies on the next page. */
   readonly isOpen?: true
 }

@@ -63,6 +63,7 @@ export function serviceRow(service: Service, wallMs: number): ServiceRow {
     name: qualifiedName(service, name),
     stack: stack && qualifiedName(service, stack),
     mode: spec.autoscale ? 'autoscaled' : modeName(spec.mode).replace('replicated-', '').replace('-', ' '),
+    isJob: service.job !== undefined,
     policy: policyOf(service),
     targets: targetsOf(service),
     runs: truncateEventText(spec.task.image?.split('@')[0] ?? commandText(spec.task.command ?? [])),

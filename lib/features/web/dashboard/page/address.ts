@@ -2,13 +2,20 @@
  * Hash routing for the dashboard, with URLs such as `#/services/shop/web`. They use names instead of ids, so that links still
  * work after a service is recreated.
  */
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 
-export type PageKind = 'services' | 'stacks' | 'nodes' | 'queues' | 'terminal' | 'logs' | 'stack-logs'
+export type PageKind = 'services' | 'stacks' | 'nodes' | 'queues' | 'events' | 'terminal' | 'logs' | 'stack-logs'
 type Query = Readonly<Record<string, string | number | undefined>>
 
+/** The kind is empty for the overview, and the name for a section's list. */
+export interface Address {
+  readonly kind: string
+  readonly name: string
+  readonly query: string
+}
+
 export function hrefOf(kind: PageKind, name: string, query: Query = {}): string {
-  return `#/${kind}/${name.split('/').map(encodeURIComponent).join('/')}${queryOf(query)}`
+  return `#/${kind}${name && '/'}${name.split('/').map(encodeURIComponent).join('/')}${queryOf(query)}`
 }
 
 /** Leaves out empty values, and keeps times readable. */
@@ -17,15 +24,23 @@ export function queryOf(query: Query): string {
   return input.length === 0 ? '' : `?${String(new URLSearchParams(input)).replaceAll('%3A', ':')}`
 }
 
-/** The kind is empty for the overview. */
-export function useAddress(): { readonly kind: string; readonly name: string; readonly query: string } {
+export function useAddress(): Address {
   const [hash, setHash] = useState(location.hash)
   useEffect(() => {
     const update = (): void => setHash(location.hash)
     addEventListener('hashchange', update)
     return () => removeEventListener('hashchange', update)
   }, [])
-  const [, kind = '', name = '', query = ''] = /^#\/([^/]+)\/?([^?]*)(.*)$/.exec(hash) ?? []
+  const [, kind = '', name = '', query = ''] = /^#\/([^/?]+)\/?([^?]*)(.*)$/.exec(hash) ?? []
   // Unlike decodeURIComponent, this accepts a broken escape.
   return { kind, query, name: new URLSearchParams(`name=${name}`).get('name') ?? '' }
+}
+
+/** A list's filter, which lives in the address so that it survives a reload and the Back button. */
+export function useQuery<Fields extends object>(kind: PageKind, query: string): [Fields, (changes: Fields) => void] {
+  const fields = useMemo(() => Object.fromEntries(new URLSearchParams(query)), [query])
+  const change = (changes: Fields): void => {
+    location.replace(hrefOf(kind, '', { ...fields, ...changes }))
+  }
+  return [fields as Fields, change]
 }

@@ -15,9 +15,13 @@ export function formatRate(perSecond: number): string {
   return `${formatAmount(perSecond)}/s`
 }
 
-/** 100% is one core. */
+/** As in `skein top`, 100% is one core for tasks. A host's CPU is a share of all its cores. */
 export function formatCpu(cpus: number): string {
   return `${formatAmount(Math.round(cpus * 1_000) / 10)}%`
+}
+
+export function formatShare(share: number): string {
+  return `${Math.round(share * 100)}%`
 }
 
 export function formatLatency(ms: number): string {

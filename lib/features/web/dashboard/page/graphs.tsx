@@ -1,7 +1,7 @@
 /** The dashboard's graphs of the last hour's metrics. The chart library is loaded with the first graph. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { DashboardMetrics, Throughput, UsageDataPoint } from '../protocol.js'
-import { timeOfDay } from './format.js'
+import { formatShare, timeOfDay } from './format.js'
 import type { Graph as Drawn } from './lazy/graphs.js'
 import { ErrorNotice, metricColumns, Panel } from './parts.js'
 import { useRead } from './use-cluster.js'
@@ -11,7 +11,6 @@ const stepMs = 10_000
 /** A young service fills the width, but its graph spans at least five minutes. */
 const pointsMin = 30
 
-type Column = (typeof metricColumns)[number]
 type Series = keyof DashboardMetrics | keyof Throughput
 
 interface GraphProps {
@@ -25,19 +24,23 @@ interface GraphProps {
 /** A second line in the same graph. */
 const secondarySeries: Partial<Record<Series, readonly [keyof DashboardMetrics, string]>> = {
   latencyMs: ['latencyP95Ms', 'p95'],
-  cpus: ['hostCpus', 'host'],
   memoryBytes: ['hostMemoryBytes', 'host'],
 }
 
-export function Graphs({ of, path }: { of: 'service' | 'stack' | 'node'; path: string }) {
+const hostCpuColumn = { name: 'hostCpus', label: 'Host CPU', text: formatShare } as const
+
+/** @param cores The size of a node, whose host CPU is shown as a share of it. */
+export function Graphs({ of, path, cores = 0 }: { of: 'service' | 'stack' | 'node'; path: string; cores?: number }) {
   const { answer = [], fault } = useRead('history', `${path}?of=${of}`, { everyMs: stepMs })
-  const namesOf = ({ name }: Column) =>
+  const namesOf = ({ name }: { name: keyof DashboardMetrics }) =>
     [name, secondarySeries[name]?.[0] ?? []].flat().filter((each) => answer.some((point) => point[each] !== undefined))
-  const measured = metricColumns.filter((column) => namesOf(column).length > 0)
+  const measured = [...metricColumns, ...(cores > 0 ? [hostCpuColumn] : [])].filter((column) => namesOf(column).length > 0)
   const missing = metricColumns.filter((column) => !measured.includes(column)).map(({ label }) => label)
   const first = answer.findIndex((point) => Object.keys(point).length > 1)
-  const points = answer.slice(Math.max(0, Math.min(first, answer.length - pointsMin)))
-  if (answer.length === 0 && fault === undefined) return null
+  const points = answer
+    .slice(Math.max(0, Math.min(first, answer.length - pointsMin)))
+    .map((point) => (point.hostCpus === undefined ? point : { ...point, hostCpus: point.hostCpus / cores }))
+  if (measured.length === 0 && fault === undefined) return null
   return (
     <Panel title="Last hour" tools={missing.length > 0 && <small>No metrics for: {missing.join(', ')}</small>}>
       <ErrorNotice text={fault} />
@@ -78,7 +81,7 @@ export function Graph({ column, names, points, period }: GraphProps) {
       points.map(({ atMs }) => atMs),
       names.map((each) => points.map((point) => point[each] ?? null)),
     )
-  }, [drawn, points.at(-1)])
+  }, [drawn, points])
   // The newest step may not be complete yet.
   const point = points[pointed ?? -1] ?? points.slice(-2).findLast((each) => names.some((name) => each[name] !== undefined))
   const [secondName, secondLabel] = secondarySeries[name] ?? []

@@ -4,21 +4,27 @@
  */
 import '../../theme.css'
 import './dashboard.css'
+import './navigation.css'
 import './panels.css'
+import './events.css'
 import './logs/logs.css'
+import './logs/colours.css'
 import './queues/queues.css'
 import { render } from 'preact'
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import type { SessionIdentity } from '../protocol.js'
 import { sortedNodes, sortedServices } from '../summary.js'
-import { useAddress } from './address.js'
+import { type Address, useAddress } from './address.js'
 import { Confirm, useOutcomes } from './confirm.js'
 import { fetchSession, signIn, signOut, UnauthorizedError } from './connection.js'
 import { DashboardContext, type DashboardState, type PendingAction, useDashboard } from './dashboard-state.js'
+import { EventsPage } from './events.js'
+import { NodesPage, ServicesPage } from './list-pages.js'
 import { LogPage } from './logs/logs.js'
+import { Breadcrumbs, NotFound, Sections } from './navigation.js'
 import { NodePage } from './node-page.js'
 import { Overview } from './overview.js'
-import { Badge, Title } from './parts.js'
+import { Badge } from './parts.js'
 import { Problems } from './problems.js'
 import { QueuePage } from './queues/queue-page.js'
 import { Queues } from './queues/queues.js'
@@ -61,18 +67,21 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
         <h1>
           <a href="#/">skein</a>
         </h1>
-        {status && <small class="cluster">cluster {status.id}</small>}
-        {stale ? <Badge tone="bad">out of date</Badge> : <Badge tone="ok">live</Badge>}
+        <Sections address={address} />
+        <span class="end">{stale ? <Badge tone="bad">out of date</Badge> : <Badge tone="ok">live</Badge>}</span>
         {address.kind !== '' && count > 0 && (
           <a href="#/" class={`badge ${problems?.some(({ tone }) => tone === 'bad') ? 'bad' : 'warn'}`}>
             {count} {count === 1 ? 'problem' : 'problems'}
           </a>
         )}
-        <small class="end">{identity.name}</small>
+        <small class="identity" title={identity.name}>
+          {identity.name}
+        </small>
         <button type="button" class="small" onClick={() => void signOut().then(restart, restart)}>
           Sign out
         </button>
       </header>
+      <Breadcrumbs address={address} cluster={status?.id} />
       {stale && (
         <p role="alert" class="notice bad">
           {stale} The page shows the last known state, in grey.
@@ -81,7 +90,7 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
       {outcomes}
       {cluster.nodes && cluster.services && cluster.tasks ? (
         <main key={`${address.kind}/${address.name}`} class={dashboardState.isOld ? 'old' : ''}>
-          {address.kind === '' && !identity.seesOnlyQueues ? <Overview status={status} /> : <Page {...address} />}
+          {address.kind === '' && !identity.seesOnlyQueues ? <Overview status={status} /> : <Page address={address} />}
         </main>
       ) : (
         <>
@@ -94,33 +103,32 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
   )
 }
 
-function Page({ kind, name, query }: ReturnType<typeof useAddress>) {
-  const { services, nodes, queues } = useDashboard()
+function Page({ address }: { address: Address }) {
+  const { kind, name, query } = address
+  const { services, nodes, queues, identity } = useDashboard()
   if (kind === 'queues' || kind === '') {
     if (queues === undefined) return <p class="muted">Loading the queues…</p>
     if (name === '') return <Queues queues={queues} />
     const queue = queues.find(({ id }) => id === name)
     if (queue) return <QueuePage queue={queue} query={query} />
   }
+  if (name === '' && !identity.seesOnlyQueues) {
+    if (kind === 'services' || kind === 'stacks') return <ServicesPage query={query} />
+    if (kind === 'nodes') return <NodesPage query={query} />
+    if (kind === 'events') return <EventsPage query={query} />
+  }
   const service = kind === 'services' && services.find((each) => each.name === name)
   if (service) return <ServicePage key={service.id} service={service} />
   const node = kind === 'nodes' && nodes.find((each) => each.name === name)
   if (node) return <NodePage key={node.id} node={node} />
-  const members = kind === 'stacks' ? services.filter(({ stack }) => stack === name) : []
-  if (members.length > 0) return <StackPage name={name} services={members} />
+  const [member, ...others] = kind === 'stacks' ? services.filter(({ stack }) => stack === name) : []
+  if (member) return <StackPage name={name} services={[member, ...others]} />
   if (kind === 'logs' || kind === 'stack-logs') {
     const writers = services.filter((each) => (kind === 'logs' ? each.name : each.stack) === name)
     if (writers.length > 0) return <LogPage kind={kind} name={name} services={writers} query={query} />
   }
   if (kind === 'terminal') return <TerminalPage id={name} />
-  return (
-    <div class="panel stack">
-      <Title kind="Not found:" name={name || kind} />
-      <p>
-        It was removed, or this session may not see it. <a href="#/">Back to the overview</a>
-      </p>
-    </div>
-  )
+  return <NotFound address={address} />
 }
 
 /** Why the page may show old data, if it may. */

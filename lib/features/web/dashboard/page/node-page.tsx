@@ -2,15 +2,16 @@
  * The dashboard's page for one node: its details, alerts, metrics, tasks, volumes and events. `isOld` means that the page's data
  * may be stale.
  */
+import { eventsAbout } from '../event-groups.js'
 import type { NodeRow } from '../protocol.js'
 import { useDashboard } from './dashboard-state.js'
+import { RecentEvents } from './events.js'
 import { formatAmount, formatByteCount } from './format.js'
 import { Graphs } from './graphs.js'
 import { Meters, NodeBadges, NodeButton } from './nodes.js'
 import { Badge, DetailList, labelsOf, Title } from './parts.js'
 import { Problems } from './problems.js'
 import { Tasks } from './tasks.js'
-import { Timeline } from './timeline.js'
 import { Volumes } from './volumes.js'
 
 export function NodePage({ node }: { node: NodeRow }) {
@@ -42,10 +43,10 @@ export function NodePage({ node }: { node: NodeRow }) {
         <Meters node={node} />
       </div>
       <Problems about={[id]} here={id} />
-      <Graphs of="node" path={id} />
+      <Graphs of="node" path={id} cores={node.capacity.cpus} />
       <Tasks tasks={tasks.filter((task) => task.node === id)} of={{ kind: 'node', id }} />
       <Volumes where={({ nodeName }) => nodeName === name} />
-      <Timeline events={events.filter((event) => (event.kind === 'node' || event.kind === 'leader') && event.name === name)} />
+      <RecentEvents events={eventsAbout(events, 'nodes', [name])} text={name} />
     </>
   )
 }

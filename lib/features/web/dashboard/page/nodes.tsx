@@ -1,24 +1,69 @@
-/** The dashboard's node cards, each with its usage and a tile for each task. `isOld` means that the page's data may be stale. */
+/**
+ * The dashboard's nodes: as cards with a tile for each task, and as a table on the overview. `isOld` means that the page's data
+ * may be stale.
+ */
 import type { DashboardTaskRow, NodeRow } from '../protocol.js'
 import { groupBy, nodeTone, tilesOf } from '../summary.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { useDashboard } from './dashboard-state.js'
-import { formatByteCount } from './format.js'
-import { Badge, Bar, colourOf, Panel, useShowMore } from './parts.js'
+import { formatAmount, formatByteCount, formatCpu, formatShare } from './format.js'
+import { Badge, Bar, colourOf, useShowMore } from './parts.js'
 
-export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: readonly DashboardTaskRow[] }) {
-  const [displayed, more] = useShowMore(nodes, 12)
-  const byNode = groupBy(tasks, ({ node }) => node)
+export function NodeCards({ nodes }: { nodes: readonly NodeRow[] }) {
+  const [displayed, more] = useShowMore(nodes, 24)
+  const byNode = groupBy(useDashboard().tasks, ({ node }) => node)
   return (
-    <Panel title="Nodes">
+    <div>
       <div class="nodes">
         {displayed.map((node) => (
           <Card key={node.id} node={node} tasks={byNode.get(node.id) ?? []} />
         ))}
       </div>
       {more}
-    </Panel>
+    </div>
+  )
+}
+
+export function NodeTable({ nodes }: { nodes: readonly NodeRow[] }) {
+  const { tasks, usage } = useDashboard()
+  const hasUsage = nodes.some(({ id }) => usage.get(id)?.hostMemoryBytes !== undefined)
+  const share = (label: string, { state }: NodeRow, used: number | undefined, total: number) => (
+    <td data-label={label}>
+      {state === 'ready' && used !== undefined && total > 0 && (
+        <span class="replicas">
+          <UsageBar used={used} total={total} /> {formatShare(used / total)}
+        </span>
+      )}
+    </td>
+  )
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Name</th>
+          <th class="figure">Tasks</th>
+          {hasUsage && <th>Host CPU</th>}
+          {hasUsage && <th>Host memory</th>}
+        </tr>
+      </thead>
+      <tbody>
+        {nodes.map((node) => (
+          <tr key={node.id}>
+            <td class="name">
+              <span class="row">
+                <a href={hrefOf('nodes', node.name)}>{node.name}</a> <NodeBadges node={node} />
+              </span>
+            </td>
+            <td class="figure" data-label="Tasks">
+              {tasks.filter((task) => task.node === node.id && task.isRunning).length}
+            </td>
+            {hasUsage && share('CPU', node, usage.get(node.id)?.hostCpus, node.capacity.cpus)}
+            {hasUsage && share('Memory', node, usage.get(node.id)?.hostMemoryBytes, node.capacity.memoryBytes)}
+          </tr>
+        ))}
+      </tbody>
+    </table>
   )
 }
 
@@ -83,20 +128,23 @@ export function NodeButton({ node: { id, name, availability } }: { node: NodeRow
  * omitted.
  */
 export function Meters({ node: { id, capacity, state } }: { node: NodeRow }) {
-  const { cpus, memoryBytes, hostCpus = cpus, hostMemoryBytes = memoryBytes } = useDashboard().usage.get(id) ?? {}
+  const { cpus, memoryBytes, hostCpus, hostMemoryBytes = memoryBytes } = useDashboard().usage.get(id) ?? {}
   const meter = (label: string, used: number | undefined, total: number, text: (used: number) => string) =>
     used !== undefined &&
     total > 0 && (
       <>
         <span>{label}</span>
-        <Bar total={total} parts={{ [used > 0.9 * total ? 'warn' : 'busy']: used }} />
+        <UsageBar used={used} total={total} />
         <span>{text(used)}</span>
       </>
     )
+  const cores = `${formatAmount(capacity.cpus)} ${capacity.cpus === 1 ? 'core' : 'cores'}`
   if (state !== 'ready') return null
   return (
     <small class="meters">
-      {meter('CPU', hostCpus, capacity.cpus, (used) => `${used.toFixed(1)} of ${capacity.cpus} cores`)}
+      {hostCpus === undefined
+        ? meter('CPU', cpus, capacity.cpus, formatCpu)
+        : meter('Host CPU', hostCpus, capacity.cpus, (used) => `${formatShare(used / capacity.cpus)} of ${cores}`)}
       {meter(
         'Memory',
         hostMemoryBytes,
@@ -105,4 +153,8 @@ export function Meters({ node: { id, capacity, state } }: { node: NodeRow }) {
       )}
     </small>
   )
+}
+
+function UsageBar({ used, total }: { used: number; total: number }) {
+  return <Bar total={total} parts={{ [used > 0.9 * total ? 'warn' : 'busy']: used }} />
 }

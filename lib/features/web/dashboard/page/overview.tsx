@@ -1,49 +1,42 @@
 /**
- * The dashboard's home page: alerts, summary cards, and all services, queues, volumes and nodes. `isOld` means that the page's
- * data may be stale.
+ * The dashboard's home page: summary cards, problems, one row for each stack, nodes and recent events. Its lists are short, so
+ * that it fits one screen. `isOld` means that the page's data may be stale.
  */
 
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
 import type { StatusRow, StatusTone } from '../protocol.js'
+import { groupBy } from '../summary.js'
+import { hrefOf } from './address.js'
 import { useDashboard } from './dashboard-state.js'
-import { Nodes } from './nodes.js'
-import { Age } from './parts.js'
+import { RecentEvents } from './events.js'
+import { formatNumber } from './format.js'
+import { NodeTable } from './nodes.js'
+import { Age, Panel } from './parts.js'
 import { Problems } from './problems.js'
-import { Queues } from './queues/queues.js'
-import { Services } from './services.js'
-import { Timeline } from './timeline.js'
+import { NoServices, ServiceTable } from './services.js'
 import { useRead } from './use-cluster.js'
-import { Volumes } from './volumes.js'
 
 export function Overview({ status }: { status: StatusRow | undefined }) {
-  const { nodes, services, tasks, events, queues = [] } = useDashboard()
-  const [search, setSearch] = useState('')
-
-  // A matching node brings its services along, and a matching service its nodes.
-  const matches = (...texts: string[]): boolean => texts.some((text) => text.toLowerCase().includes(search))
-  const found = new Set([...nodes, ...services].filter(({ name, labels }) => matches(name, ...labels)).map(({ id }) => id))
-  const foundTasks = tasks.filter(({ service, node = '' }) => found.has(service) || found.has(node))
-  for (const { service, node = '' } of foundTasks) found.add(service).add(node)
-  const foundQueues = queues.filter(({ name }) => matches(name))
-  const filter = (
-    <input
-      type="search"
-      aria-label="Filter"
-      placeholder="Filter by name or label"
-      onInput={({ currentTarget }) => setSearch(currentTarget.value.trim().toLowerCase())}
-    />
-  )
+  const { nodes, services, events } = useDashboard()
+  // The services are sorted with the unhealthy ones first, and each stack takes the place of its worst.
+  const groups = groupBy(services, ({ id, stack }) => (stack === undefined ? id : `stack ${stack}`))
+  const rows = Array.from(groups.values(), (group) => (group[0].stack === undefined ? group[0] : group))
+  const linkToAll = (kind: 'services' | 'nodes', count: number) =>
+    count > 0 && <a href={hrefOf(kind, '')}>{count === 1 ? `All ${kind}` : `All ${formatNumber(count)} ${kind}`}</a>
   return (
     <>
-      <Problems />
       {status && <StatCards {...status} />}
-      <Services services={services.filter(({ id }) => found.has(id))} tools={filter} />
-      {foundQueues.length > 0 && <Queues queues={foundQueues} />}
-      <Volumes where={({ name, nodeName, services }) => matches(name, nodeName, ...services)} />
-      <div class="split">
-        <Nodes nodes={nodes.filter(({ id }) => found.has(id))} tasks={foundTasks} />
-        <Timeline events={events.filter(({ name, detail, by = '' }) => matches(name, detail, by))} />
+      <Problems />
+      <Panel title={rows.some(Array.isArray) ? 'Stacks and services' : 'Services'} tools={linkToAll('services', services.length)}>
+        {rows.length === 0 ? <NoServices /> : <ServiceTable rows={rows} count={8} />}
+      </Panel>
+      <div class="split even">
+        {nodes.length > 0 && (
+          <Panel title="Nodes" tools={linkToAll('nodes', nodes.length)}>
+            <NodeTable nodes={nodes.slice(0, 5)} />
+          </Panel>
+        )}
+        <RecentEvents events={events} isBrief />
       </div>
     </>
   )
@@ -55,6 +48,7 @@ function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: S
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
   const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
   const failing = wanted.filter(({ tone, state }) => tone === 'bad' || state === 'restarting').length
+  const isOnlyStarting = healthy < wanted.length && wanted.every(({ tone }) => tone === 'ok' || tone === 'busy')
   const doubt = why ? `: ${why}` : unknown ? ' if they can reach each other' : ''
   const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum reachable'
   // Without a leader, the manager that was asked still knows which of the others respond.
@@ -75,11 +69,35 @@ function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: S
       <StatCard
         name="Tasks"
         {...share(healthy, wanted.length)}
-        note={healthy === wanted.length ? 'healthy' : failing > 0 ? `${failing} failing` : `${wanted.length - healthy} not ready`}
+        {...(isOnlyStarting && { tone: 'busy' })}
+        note={
+          healthy === wanted.length
+            ? 'healthy'
+            : failing > 0
+              ? `${failing} failing`
+              : `${wanted.length - healthy} ${isOnlyStarting ? 'starting' : 'not ready'}`
+        }
         isOld={isOld}
       />
+      <QueuedJobs />
       <Backup isOld={isOld} />
     </div>
+  )
+}
+
+function QueuedJobs() {
+  const { queues = [], isOld } = useDashboard()
+  if (queues.length === 0) return null
+  const total = (state: 'waiting' | 'dead'): number => queues.reduce((sum, { counts }) => sum + counts[state], 0)
+  const dead = total('dead')
+  return (
+    <StatCard
+      name="Queues"
+      tone={dead > 0 || queues.some(({ tone }) => tone === 'warn') ? 'warn' : 'ok'}
+      value={formatNumber(total('waiting'))}
+      note={dead > 0 ? `waiting, ${formatNumber(dead)} dead` : 'waiting'}
+      isOld={isOld}
+    />
   )
 }
 

@@ -27,7 +27,7 @@ export function Panel(props: { title: string; tools?: ComponentChildren; childre
 }
 
 /** A page's heading. It takes the focus, so that keyboard navigation starts from the top. */
-export function Title({ kind, name, children }: { kind: string; name: string; children?: ComponentChildren }) {
+export function Title({ kind, name, children }: { kind?: string; name: string; children?: ComponentChildren }) {
   const heading = useRef<HTMLHeadingElement>(null)
   useLayoutEffect(() => {
     document.title = `${name} · skein`
@@ -40,10 +40,25 @@ export function Title({ kind, name, children }: { kind: string; name: string; ch
   return (
     <div class="row title">
       <h2 ref={heading} tabIndex={-1}>
-        <span class="muted">{kind}</span> {name}
+        {kind && <span class="muted">{kind}</span>} {name}
       </h2>
       {children}
     </div>
+  )
+}
+
+/** While it has the focus, the field keeps its own text, because the address follows the keys with a delay. */
+export function FilterInput(props: { placeholder: string; value: string | undefined; onChange: (text: string) => void }) {
+  return (
+    <input
+      type="search"
+      aria-label="Filter"
+      placeholder={props.placeholder}
+      ref={(input) => {
+        if (input && input !== document.activeElement) input.value = props.value ?? ''
+      }}
+      onInput={({ currentTarget }) => props.onChange(currentTarget.value)}
+    />
   )
 }
 

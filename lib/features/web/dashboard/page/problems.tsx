@@ -1,4 +1,7 @@
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import { splitAdvice } from '../advice.js'
+import type { ProblemRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { useDashboard } from './dashboard-state.js'
 import { LastLines } from './logs/logs.js'
@@ -14,14 +17,15 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
   const [displayed, more] = useShowMore(
     chosen.sort((a, b) => a.rank - b.rank),
-    5,
+    3,
   )
-  const hrefTo = (id: string | undefined): string | undefined => {
+  const linkTo = (id: string | undefined) => {
     if (id === here) return undefined
     const queue = queues?.find((row) => row.id === id)
-    if (queue) return hrefOf('queues', queue.id)
+    if (queue) return <a href={hrefOf('queues', queue.id)}>Queue {queue.name}</a>
     const [service, node] = [services, nodes].map((rows) => rows.find((row) => row.id === id))
-    return service ? hrefOf('services', service.name) : node && hrefOf('nodes', node.name)
+    if (service) return <a href={hrefOf('services', service.name)}>Service {service.name}</a>
+    return node && <a href={hrefOf('nodes', node.name)}>Node {node.name}</a>
   }
   if (displayed.length === 0 && about !== undefined) return null
   if (displayed.length === 0) {
@@ -39,26 +43,48 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   }
   return (
     <div class="problems">
-      <Panel title="Needs attention">
-        {displayed.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject, about, crash, unknown }) => (
-          <div key={id} class={`notice ${isOld ? 'off' : tone}`}>
-            <div class="row">
-              {linked(title, hrefTo(subject))}
-              <small class="end">
-                {isOld && 'may be resolved · '}
-                {sinceMs !== undefined && <Age sinceMs={sinceMs} />}
-              </small>
-            </div>
-            {detail}
-            {unknown && <span>Current status unknown: {unknown}</span>}
-            {crash && <LastLines task={crash} />}
-            <small>{splitAdvice(remedy).map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}</small>
-            <LogLinks about={about} crash={crash} sinceMs={sinceMs} />
-          </div>
+      <Panel title={chosen.every(({ tone }) => tone === 'off') ? 'Notes' : 'Needs attention'}>
+        {displayed.map((problem) => (
+          <Problem key={problem.id} problem={problem} startsOpen={here !== undefined} link={linkTo(problem.subject)} />
         ))}
         {more}
       </Panel>
     </div>
+  )
+}
+
+/** One line, which expands. A crashed task's log is read only then. */
+function Problem({ problem, startsOpen, link }: { problem: ProblemRow; startsOpen: boolean; link: ComponentChildren }) {
+  const { tone, title, detail, remedy, sinceMs, isOld, about, crash, unknown } = problem
+  const [isOpen, setOpen] = useState(startsOpen)
+  return (
+    <details
+      class={`problem ${isOld ? 'off' : tone}`}
+      open={isOpen}
+      onToggle={({ currentTarget }) => setOpen(currentTarget.open)}
+    >
+      <summary>
+        <span class="headline">
+          <b>{title}</b> {!isOpen && detail}
+        </span>
+        <small>
+          {isOld && 'may be resolved · '}
+          {sinceMs !== undefined && <Age sinceMs={sinceMs} />}
+        </small>
+      </summary>
+      {isOpen && (
+        <div>
+          {detail}
+          {unknown && <span>Current status unknown: {unknown}</span>}
+          {crash && <LastLines task={crash} />}
+          <small>{splitAdvice(remedy).map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}</small>
+          <div class="row">
+            {link}
+            <LogLinks about={about} crash={crash} sinceMs={sinceMs} />
+          </div>
+        </div>
+      )}
+    </details>
   )
 }
 
@@ -81,17 +107,13 @@ function LogLinks({
   )
   const at = sinceMs && new Date(sinceMs).toISOString()
   return (
-    <small class="row">
+    <>
       {displayed.map(({ id, name }) => (
         <a key={id} href={hrefOf('logs', name, id === crashed ? { task: `${slot}.${attempt}` } : { at })}>
           Logs of {id === crashed ? `${name}.${slot}` : name}
         </a>
       ))}
       {more}
-    </small>
+    </>
   )
-}
-
-function linked(title: string, href: string | undefined) {
-  return href === undefined ? <b>{title}</b> : <a href={href}>{title}</a>
 }

@@ -1,16 +1,17 @@
 /** The dashboard's page for one service: its state, actions, metrics, tasks, logs, versions and spec. */
+import { eventsAbout } from '../event-groups.js'
 import type { RunRow, ServiceRow, VersionRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton, ServiceButtons } from './confirm.js'
 import { useDashboard } from './dashboard-state.js'
+import { RecentEvents } from './events.js'
 import { formatTimeSpan } from './format.js'
 import { Graphs } from './graphs.js'
 import { LogPanel } from './logs/logs.js'
 import { Badge, Changes, DetailList, ErrorNotice, labelsOf, linksOf, Panel, Time, Title, useShowMore } from './parts.js'
 import { Problems } from './problems.js'
-import { Replicas, ServiceState } from './services.js'
+import { Replicas, StateBadge } from './services.js'
 import { Tasks } from './tasks.js'
-import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
@@ -38,10 +39,12 @@ export function ServicePage({ service }: { service: ServiceRow }) {
     <>
       <div class="panel stack">
         <Title kind="Service" name={name}>
-          <ServiceState service={service} />
-          <Replicas service={service} />
-          <span class="row end">
-            <a href={hrefOf('logs', name)}>Logs</a>
+          <StateBadge ids={[id]} {...service} />
+          <Replicas {...service} />
+          <span class="actions end">
+            <a class="button" href={hrefOf('logs', name)}>
+              Logs
+            </a>
             <ServiceButtons service={service} verbs={service.verbs} />
             {identity.mayOperate && previous && (
               <ActionButton
@@ -65,7 +68,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
           {answer !== undefined && answer.runs.length > 0 && <Runs runs={answer.runs} />}
           {answer !== undefined && <Versions service={service} versions={answer.versions} />}
         </div>
-        <Timeline events={events.filter((event) => event.kind !== 'node' && event.name.replace(/\.\d+$/, '') === name)} />
+        <RecentEvents events={eventsAbout(events, 'services', [name])} text={name} />
       </div>
       {answer !== undefined && (
         <Panel title="Spec">
@@ -79,7 +82,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
   )
 }
 
-function Versions({ service: { id, name }, versions }: { service: ServiceRow; versions: readonly VersionRow[] }) {
+function Versions({ service: { id, name, isJob }, versions }: { service: ServiceRow; versions: readonly VersionRow[] }) {
   const { mayOperate } = useDashboard().identity
   return (
     <Panel title="Versions">
@@ -87,8 +90,8 @@ function Versions({ service: { id, name }, versions }: { service: ServiceRow; ve
         {versions.map(({ version, state, tone, replacedAtMs, changes, changesOnRollback }) => (
           <li key={version}>
             <div class="row">
-              <b>Version {version}</b>
-              <Badge tone={tone}>{state}</Badge>
+              <b>{isJob ? `${state === 'current' ? 'Current' : 'Earlier'} version` : `Version ${version}`}</b>
+              {!(isJob && state === 'current') && <Badge tone={tone}>{state}</Badge>}
               {replacedAtMs !== undefined && (
                 <small>
                   until <Time atMs={replacedAtMs} />
@@ -104,6 +107,7 @@ function Versions({ service: { id, name }, versions }: { service: ServiceRow; ve
                 </span>
               )}
             </div>
+            {versions.length === 1 && <small>No earlier version is kept.</small>}
             {changes && (changes.length > 0 ? <Changes changes={changes} /> : <small>Restarted with the same spec.</small>)}
           </li>
         ))}

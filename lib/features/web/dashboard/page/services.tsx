@@ -1,64 +1,112 @@
-/** The dashboard's table of services, with their live usage. A service's `verbs` are the actions that it currently offers. */
-import type { ComponentChildren } from 'preact'
-import type { ServiceRow } from '../protocol.js'
+/** The dashboard's table of services and stacks, with their live usage. A service's `verbs` are the actions that it offers now. */
+import type { DashboardMetrics, ServiceRow } from '../protocol.js'
+import { stackState, stackTasks, stackUsage } from '../stack-summary.js'
 import { hrefOf } from './address.js'
 import { ServiceButtons } from './confirm.js'
 import { useDashboard } from './dashboard-state.js'
-import { Badge, Bar, colourOf, metricCells, Panel, useShowMore } from './parts.js'
+import { Badge, Bar, colourOf, metricCells, useShowMore } from './parts.js'
 
-export function Services(props: { services: readonly ServiceRow[]; tools?: ComponentChildren; isOfOneStack?: boolean }) {
+/** A service, or all services of one stack. */
+type Row = ServiceRow | [ServiceRow, ...ServiceRow[]]
+
+/** @param count The number of rows before "Show more". */
+export function ServiceTable({ rows, count, showsStacks }: { rows: readonly Row[]; count: number; showsStacks?: boolean }) {
   const { usage, identity } = useDashboard()
-  const [displayed, more] = useShowMore(props.services, 20)
-  const { heads, cellsOf } = metricCells(displayed.map(({ id }) => usage.get(id)))
+  const [displayed, more] = useShowMore(rows, count)
+  const usageOf = (row: Row): DashboardMetrics | undefined =>
+    Array.isArray(row) ? stackUsage(row.flatMap(({ id }) => usage.get(id) ?? [])) : usage.get(row.id)
+  const { heads, cellsOf } = metricCells(displayed.map(usageOf))
+  const hasButtons = identity.mayOperate && !displayed.every(Array.isArray)
   return (
-    <Panel title="Services" tools={props.tools}>
-      {displayed.length === 0 ? (
-        <p class="muted">No services to show.</p>
-      ) : (
-        <table>
-          <thead>
-            <tr>
-              <th>Name</th>
-              <th>State</th>
-              <th>Tasks</th>
-              {heads}
-              {identity.mayOperate && <th aria-label="Actions" />}
-            </tr>
-          </thead>
-          <tbody>
-            {displayed.map((service) => (
-              <tr key={service.id} style={colourOf(service.name)}>
-                <td class="name">
-                  <ServiceLink name={service.name} />{' '}
-                  {service.stack && !props.isOfOneStack && (
-                    <a class="label" href={hrefOf('stacks', service.stack)}>
-                      stack {service.stack}
-                    </a>
-                  )}{' '}
-                  <small>{noteOf(service)}</small>
-                </td>
-                <td>
-                  <ServiceState service={service} />
-                </td>
-                <td>
-                  <Replicas service={service} />
-                </td>
-                {cellsOf(usage.get(service.id))}
-                {identity.mayOperate && (
-                  <td class="figure">
+    <div>
+      <table>
+        <thead>
+          <tr>
+            <th>Name</th>
+            <th>State</th>
+            <th>Tasks</th>
+            {heads}
+            {hasButtons && <th aria-label="Actions" />}
+          </tr>
+        </thead>
+        <tbody>
+          {displayed.map((row) => (
+            <tr key={Array.isArray(row) ? row[0].stack : row.id}>
+              {Array.isArray(row) ? (
+                <StackCells services={row} />
+              ) : (
+                <ServiceCells service={row} showsStack={showsStacks === true} />
+              )}
+              {cellsOf(usageOf(row))}
+              {hasButtons && (
+                <td class="figure end">
+                  {!Array.isArray(row) && (
                     <ServiceButtons
-                      service={service}
-                      verbs={service.verbs.filter((verb) => verb !== 'restart' && verb !== 'stop').slice(0, 1)}
+                      service={row}
+                      verbs={row.verbs.filter((verb) => verb !== 'restart' && verb !== 'stop').slice(0, 1)}
                     />
-                  </td>
-                )}
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
+                  )}
+                </td>
+              )}
+            </tr>
+          ))}
+        </tbody>
+      </table>
       {more}
-    </Panel>
+    </div>
+  )
+}
+
+export function NoServices() {
+  return (
+    <p class="empty">
+      No services yet. Deploy a Compose file with <code>skein stack deploy</code>, or create a service with{' '}
+      <code>skein service create</code>.
+    </p>
+  )
+}
+
+function ServiceCells({ service, showsStack }: { service: ServiceRow; showsStack: boolean }) {
+  return (
+    <>
+      <td class="name" style={colourOf(service.name)}>
+        <ServiceLink name={service.name} />{' '}
+        {service.stack && showsStack && (
+          <a class="label" href={hrefOf('stacks', service.stack)}>
+            stack {service.stack}
+          </a>
+        )}{' '}
+        <small>{noteOf(service)}</small>
+      </td>
+      <td>
+        <StateBadge ids={[service.id]} {...service} />
+      </td>
+      <td>
+        <Replicas {...service} />
+      </td>
+    </>
+  )
+}
+
+function StackCells({ services }: { services: [ServiceRow, ...ServiceRow[]] }) {
+  const { stack = '' } = services[0]
+  return (
+    <>
+      <td class="name" style={colourOf(stack)}>
+        <a class="opener" href={hrefOf('stacks', stack)}>
+          {stack}
+        </a>{' '}
+        <small>
+          stack of {services.length} {services.length === 1 ? 'service' : 'services'}
+        </small>
+      </td>
+      <td>
+        <StateBadge ids={services.map(({ id }) => id)} {...stackState(services)} />
+      </td>
+      <td>
+        <Replicas {...stackTasks(services)} />
+      </td>
+    </>
   )
 }
 
@@ -86,8 +134,8 @@ function noteOf({ mode, policy, rollout, state }: ServiceRow): string {
 }
 
 /** A service whose tasks all run may still fail its clients, and must not look healthy then. */
-export function ServiceState({ service: { id, tone, state } }: { service: ServiceRow }) {
-  const problem = useDashboard().problems?.find(({ about }) => about.includes(id))
+export function StateBadge({ ids, tone, state }: Pick<ServiceRow, 'state' | 'tone'> & { ids: readonly string[] }) {
+  const problem = useDashboard().problems?.find(({ about }) => about.some((id) => ids.includes(id)))
   return problem && tone === 'ok' ? (
     <Badge tone={problem.tone}>{state}, needs attention</Badge>
   ) : (
@@ -96,7 +144,7 @@ export function ServiceState({ service: { id, tone, state } }: { service: Servic
 }
 
 /** `reached` counts the running tasks, or a job's completed tasks. */
-export function Replicas({ service: { desired, reached, rollout, state } }: { service: ServiceRow }) {
+export function Replicas({ desired = 0, reached = 0, rollout, state }: Partial<ServiceRow>) {
   if (desired === 0 || state === 'scheduled') return null
   const parts = rollout ? { busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) } : { ok: reached }
   return (

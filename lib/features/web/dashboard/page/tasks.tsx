@@ -22,19 +22,23 @@ export function Tasks({ tasks, of }: { tasks: readonly DashboardTaskRow[]; of?: 
   const names = new Map(nodes.map(({ id, name }) => [id, name]))
   const withShell = new Set(services.filter(({ shell }) => shell && identity.mayOpenTerminal).map(({ id }) => id))
   const hasShells = displayed.some(({ service }) => withShell.has(service))
+  const jobs = new Set(services.filter(({ isJob }) => isJob).map(({ id }) => id))
+  const hasVersions = displayed.some(({ service }) => !jobs.has(service))
   const row = (task: DashboardTaskRow) => {
     const { id, service, serviceName, slot, tone, state, version, why, restarts } = task
     const [name, node] = [`${serviceName}.${slot}`, names.get(task.node ?? '')]
     return (
       <tr key={id}>
-        <td>{of?.kind === 'service' ? <b>{name}</b> : <a href={hrefOf('services', serviceName)}>{name}</a>}</td>
+        <td class="name">{of?.kind === 'service' ? <b>{name}</b> : <a href={hrefOf('services', serviceName)}>{name}</a>}</td>
         <td class="name">
           <Badge tone={tone}>{state}</Badge> {tone !== 'ok' && <small>{why}</small>}
         </td>
-        {of?.kind !== 'node' && <td>{node && <a href={hrefOf('nodes', node)}>{node}</a>}</td>}
-        <td class="figure" data-label="Version">
-          {version}
-        </td>
+        {of?.kind !== 'node' && <td class="name">{node && <a href={hrefOf('nodes', node)}>{node}</a>}</td>}
+        {hasVersions && (
+          <td class="figure" data-label="Version">
+            {!jobs.has(service) && version}
+          </td>
+        )}
         <td class="figure" data-label="Age">
           <Age sinceMs={task.createdAtMs} />
         </td>
@@ -70,7 +74,7 @@ export function Tasks({ tasks, of }: { tasks: readonly DashboardTaskRow[]; of?: 
               <th>Task</th>
               <th>State</th>
               {of?.kind !== 'node' && <th>Node</th>}
-              <th class="figure">Version</th>
+              {hasVersions && <th class="figure">Version</th>}
               <th class="figure">Age</th>
               <th class="figure">Restarts</th>
               {heads}

@@ -15,16 +15,15 @@ export function TerminalPage({ id }: { id: string }) {
     return (
       <div class="panel stack">
         <Title kind="No terminal:" name={id} />
-        <p>The task has stopped, or this session may not run commands in it.</p>
+        <p>
+          The task has stopped, or this session may not run commands in it.{' '}
+          <a href={hrefOf('services', '')}>Back to the services</a>
+        </p>
       </div>
     )
   return (
     <div class="panel stack">
-      <Title kind="Terminal" name={`${task.serviceName}.${task.slot}`}>
-        <a class="end" href={hrefOf('services', task.serviceName)}>
-          Back to {task.serviceName}
-        </a>
-      </Title>
+      <Title kind="Terminal" name={`${task.serviceName}.${task.slot}`} />
       <Screen task={id} hasTerminal={shell === 'terminal'} />
     </div>
   )

@@ -25,14 +25,16 @@ export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
         <tbody>
           {displayed.map(({ name, nodeName, size, copiedAtMs, backedUpAtMs, isCopyOverdue }) => (
             <tr key={name}>
-              <td>{name}</td>
-              <td>{nodeName}</td>
-              <td>{size}</td>
-              <td>
+              <td class="name">{name}</td>
+              <td class="name" data-label="Node">
+                {nodeName}
+              </td>
+              <td data-label="Size">{size}</td>
+              <td data-label="Snapshot">
                 {copiedAtMs === undefined ? 'none' : <Time atMs={copiedAtMs} />}{' '}
                 {isCopyOverdue && <Badge tone="warn">overdue</Badge>}
               </td>
-              <td>{backedUpAtMs === undefined ? 'none' : <Time atMs={backedUpAtMs} />}</td>
+              <td data-label="Backup">{backedUpAtMs === undefined ? 'none' : <Time atMs={backedUpAtMs} />}</td>
             </tr>
           ))}
         </tbody>

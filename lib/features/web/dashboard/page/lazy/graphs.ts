@@ -37,7 +37,7 @@ export function drawGraph(box: HTMLElement, { colours, text, isBinary, onPoint }
     height,
     ms: 1,
     legend: { show: false },
-    padding: [8, 14, 0, 0],
+    padding: [8, 18, 0, 0],
     cursor: { y: false, drag: { x: false }, sync: { key: 'hour' } },
     scales: { y: { range: (_plot, _least, most) => [0, most > 0 ? most * 1.1 : 1] } },
     axes: [
@@ -45,7 +45,7 @@ export function drawGraph(box: HTMLElement, { colours, text, isBinary, onPoint }
       {
         ...axis,
         incrs: isBinary ? byteSteps : decimalSteps,
-        size: 54,
+        size: (_plot, labels) => widthOf(labels ?? []) + 8,
         space: 28,
         grid: { stroke: colour('--sunken'), width: 1 },
         values: (_plot, at) => at.map(text),
@@ -67,6 +67,13 @@ export function drawGraph(box: HTMLElement, { colours, text, isBinary, onPoint }
       plot.destroy()
     },
   }
+}
+
+/** The width of the widest label, in CSS pixels. */
+function widthOf(labels: readonly string[]): number {
+  const context = document.createElement('canvas').getContext('2d') as CanvasRenderingContext2D
+  context.font = font
+  return Math.ceil(Math.max(0, ...labels.map((label) => context.measureText(label).width)))
 }
 
 /** A point between two gaps is part of no line, so it is drawn as a dot. */

@@ -4,8 +4,9 @@
  */
 import { useMemo, useState } from 'preact/hooks'
 import { isInline, type JsonLine, jsonLine, type LogField, levelText } from '../../../../../model/tasks/log-text.js'
+import { styledRuns } from '../../log-colours.js'
 import { lineHashOf, toneOfLevel } from '../../log-view.js'
-import type { LogRow } from '../../protocol.js'
+import type { LogRow, StyleChange } from '../../protocol.js'
 import { hueOfTask } from '../../summary.js'
 import { formatDay, timeOfDay } from '../format.js'
 import type { LogSearch } from './reader.js'
@@ -43,7 +44,11 @@ export function Line(props: { row: LogRow; context: LineContext; isTrace: boolea
           </span>
         )}
         <span class="text">
-          {json ? <Json json={json} text={text} context={context} /> : <Text text={text} grep={context.search.grep} />}
+          {json ? (
+            <Json json={json} text={text} context={context} />
+          ) : (
+            <Text text={text} styles={row.styles} grep={context.search.grep} />
+          )}
           {row.isOpen && <small> (incomplete line)</small>}
         </span>
       </div>
@@ -88,14 +93,22 @@ function Json({ json: { level, message, fields }, text, context }: { json: JsonL
   )
 }
 
+interface TextProps {
+  readonly text: string
+  readonly grep: string | undefined
+  readonly styles?: readonly StyleChange[] | undefined
+  readonly charsMax?: number
+}
+
 /** Shows a long text truncated around its first match, with a button to expand it. */
-function Text({ text, grep, charsMax = displayedMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
+function Text({ text, grep, styles, charsMax = displayedMax.chars }: TextProps) {
   const [isComplete, setComplete] = useState(false)
-  if (text.length <= charsMax) return <>{highlightMatches(text, grep)}</>
-  const from = grep ? Math.max(0, text.search(patternOf(grep)) - charsMax / 2) : 0
+  if (text.length <= charsMax) return <>{highlightMatches(text, grep, styles)}</>
+  const from = grep && !isComplete ? Math.max(0, text.search(patternOf(grep)) - charsMax / 2) : 0
   return (
     <>
-      {highlightMatches(isComplete ? text : `${from > 0 ? '…' : ''}${text.slice(from, from + charsMax)}…`, grep)}{' '}
+      {from > 0 && '…'}
+      {highlightMatches(isComplete ? text : `${text.slice(from, from + charsMax)}…`, grep, styles, from)}{' '}
       <button type="button" onClick={() => setComplete(!isComplete)}>
         {isComplete ? 'Show less' : `Show all ${text.length.toLocaleString('en')} characters`}
       </button>
@@ -103,10 +116,23 @@ function Text({ text, grep, charsMax = displayedMax.chars }: { text: string; gre
   )
 }
 
-function highlightMatches(text: string, grep: string | undefined) {
-  if (!grep) return text
-  const parts = text.split(patternOf(grep), 2 * displayedMax.marks)
-  return [...parts.map((part, at) => (at % 2 ? <mark key={at}>{part}</mark> : part)), text.slice(parts.join('').length)]
+/** @param from The position of `text` in the line that `styles` describes. */
+function highlightMatches(text: string, grep: string | undefined, styles: readonly StyleChange[] = [], from = 0) {
+  const parts = grep ? text.split(patternOf(grep), 2 * displayedMax.marks) : []
+  let end = from
+  return [...parts, text.slice(parts.join('').length)].map((part, at) => {
+    end += part.length
+    if (at % 2 === 1 && at < parts.length) return <mark key={at}>{part}</mark>
+    return styledRuns(part, end - part.length, styles).map(([run, classes], place) =>
+      classes === '' ? (
+        run
+      ) : (
+        <span key={place} class={classes}>
+          {run}
+        </span>
+      ),
+    )
+  })
 }
 
 const patternOf = (grep: string): RegExp => new RegExp(`(${grep.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')})`, 'i')

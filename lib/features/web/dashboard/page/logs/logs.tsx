@@ -30,10 +30,11 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
   return (
     <div class="panel logs log-page">
       <Title kind="Logs" name={search.task ? `${name}.${search.task.split('.')[0]}` : name}>
-        <a class="end" href={hrefOf(kind === 'logs' ? 'services' : 'stacks', name)}>
-          {kind === 'logs' ? 'Service' : 'Stack'}
-        </a>
-        {stack && <a href={hrefOf('stack-logs', stack, { ...search, task: '' })}>Stack’s logs</a>}
+        {stack && (
+          <a class="end" href={hrefOf('stack-logs', stack, { ...search, task: '' })}>
+            Stack’s logs
+          </a>
+        )}
       </Title>
       <Search
         search={search}
@@ -130,5 +131,10 @@ export function LastLines({ task }: { task: string }) {
     )
     return () => stop.abort()
   }, [task])
-  return <div class="log last-lines">{text}</div>
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the lines
+    <div class="log last-lines" tabIndex={0}>
+      {text}
+    </div>
+  )
 }

@@ -49,7 +49,6 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
         />
       </div>
       <Problems about={[id]} here={id} />
-      <Rates throughput={queue.throughput} />
       <nav class="figures states" aria-label="Job states">
         {displayedJobStates.map((each) => (
           <a
@@ -73,6 +72,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
           Jobs can hold private data. To see them, use an operator’s link, or a key with the role coordinator, deployer or admin.
         </p>
       )}
+      <Rates throughput={queue.throughput} />
       {mayReadJobs && queue.schedules > 0 && <Schedules queue={queue} />}
     </>
   )

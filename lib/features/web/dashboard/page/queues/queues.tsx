@@ -1,7 +1,7 @@
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf } from '../address.js'
 import { formatNumber, formatRate, formatTimeSpan } from '../format.js'
-import { Badge, colourOf, Panel, useShowMore } from '../parts.js'
+import { Badge, colourOf, Title, useShowMore } from '../parts.js'
 
 const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined | false>> = {
   Waiting: ({ counts }) => formatNumber(counts.waiting),
@@ -19,17 +19,13 @@ export function Queues({ queues }: { queues: readonly QueueRow[] }) {
   const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
   const [displayed, more] = useShowMore(
     [...queues].sort((a, b) => troubleOf(b) - troubleOf(a) || a.name.localeCompare(b.name)),
-    10,
+    50,
   )
-  if (displayed.length === 0)
-    return (
-      <Panel title="Queues">
-        <p class="muted">No queues. A queue appears with its first job or schedule.</p>
-      </Panel>
-    )
   return (
-    <Panel title="Queues">
-      <table>
+    <section class="panel stack" aria-label="Queues">
+      <Title name="Queues" />
+      {displayed.length === 0 && <p class="empty">No queues. A queue appears with its first job or schedule.</p>}
+      <table hidden={displayed.length === 0}>
         <thead>
           <tr>
             <th>Name</th>
@@ -62,6 +58,6 @@ export function Queues({ queues }: { queues: readonly QueueRow[] }) {
         </tbody>
       </table>
       {more}
-    </Panel>
+    </section>
   )
 }
