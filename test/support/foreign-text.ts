@@ -13,6 +13,8 @@ export const foreignText = {
     'features/problems/report/recent-log.ts': 1,
     'features/stacks/run/open-release.ts': 1,
     'features/volumes/transfers/data-hints.ts': 1,
+    'features/web/dashboard/event-groups.ts': 1,
+    'features/web/dashboard/event-text.ts': 2, // one is a task's stack trace
     'frontends/cli/commands/stacks/stack-history.ts': 1,
     'frontends/cli/print/grade-text.ts': 1,
     'frontends/servers/remove-plan.ts': 1,

@@ -65,7 +65,8 @@ export function subscribe<T>(path: string, reader: Reader<T>): () => void {
   let stop = new AbortController()
   const connect = async (signal: AbortSignal): Promise<void> => {
     try {
-      await readStream(path, reader, signal)
+      // The server paces its tables, and a pause after each would delay the first page.
+      await readStream(path, reader, signal, 0)
       throw new Error('the connection was closed')
     } catch (error) {
       if (signal.aborted) return
@@ -93,6 +94,7 @@ export async function readStream<T>(
   path: string,
   reader: Pick<Reader<T>, 'opened' | 'received'>,
   signal: AbortSignal,
+  pauseMs = batchMs,
 ): Promise<void> {
   const unresponsive = new AbortController()
   const { body } = await request(path, { signal: AbortSignal.any([signal, unresponsive.signal]) })
@@ -111,7 +113,7 @@ export async function readStream<T>(
     if (error !== undefined) items.pop()
     if (items.length > 0) reader.received(items)
     if (error !== undefined) throw new RejectedError(error)
-    if (items.length > 0) await new Promise((resume) => setTimeout(resume, batchMs))
+    if (items.length > 0) await new Promise((resume) => setTimeout(resume, pauseMs))
   }
 }
 

@@ -99,7 +99,7 @@ function Sentence({ event }: { event: EventRow }) {
     <>
       {before}
       {exists ? <a href={hrefOf(subject.kind, subject.name)}>{name}</a> : <b>{name}</b>}
-      {after} {event.by && <small>by {event.by}</small>}
+      {after} {event.by && <small>· by {event.by}</small>}
     </>
   )
 }

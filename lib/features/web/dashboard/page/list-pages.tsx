@@ -1,8 +1,10 @@
-/** The dashboard's pages that list all services and all nodes, each with a filter. */
+/** The dashboard's pages that list all services, nodes and queues, each with a filter. */
+import type { QueueRow } from '../protocol.js'
 import { useQuery } from './address.js'
 import { useDashboard } from './dashboard-state.js'
 import { NodeCards } from './nodes.js'
 import { FilterInput, Title } from './parts.js'
+import { QueueTable } from './queues/queues.js'
 import { NoServices, ServiceTable } from './services.js'
 import { Volumes } from './volumes.js'
 
@@ -37,7 +39,20 @@ export function NodesPage({ query }: { query: string }) {
   )
 }
 
-function useFilter(kind: 'services' | 'nodes', query: string, placeholder: string) {
+export function QueuesPage({ queues, query }: { queues: readonly QueueRow[]; query: string }) {
+  const { matches, input } = useFilter('queues', query, 'Filter by name or state')
+  const found = queues.filter(({ name, state }) => matches(name, state))
+  return (
+    <section class="panel stack" aria-label="Queues">
+      <Title name="Queues">{queues.length > 0 && input}</Title>
+      {queues.length === 0 && <p class="empty">No queues. A queue appears with its first job or schedule.</p>}
+      {queues.length > 0 && found.length === 0 && <p class="muted">No queue matches the filter.</p>}
+      {found.length > 0 && <QueueTable queues={found} />}
+    </section>
+  )
+}
+
+function useFilter(kind: 'services' | 'nodes' | 'queues', query: string, placeholder: string) {
   const [{ text = '' }, change] = useQuery<{ readonly text?: string }>(kind, query)
   const search = text.trim().toLowerCase()
   const matches = (...texts: string[]): boolean => texts.some((each) => each.toLowerCase().includes(search))

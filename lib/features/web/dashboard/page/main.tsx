@@ -19,7 +19,7 @@ import { Confirm, useOutcomes } from './confirm.js'
 import { fetchSession, signIn, signOut, UnauthorizedError } from './connection.js'
 import { DashboardContext, type DashboardState, type PendingAction, useDashboard } from './dashboard-state.js'
 import { EventsPage } from './events.js'
-import { NodesPage, ServicesPage } from './list-pages.js'
+import { NodesPage, QueuesPage, ServicesPage } from './list-pages.js'
 import { LogPage } from './logs/logs.js'
 import { Breadcrumbs, NotFound, Sections } from './navigation.js'
 import { NodePage } from './node-page.js'
@@ -27,7 +27,6 @@ import { Overview } from './overview.js'
 import { Badge } from './parts.js'
 import { Problems } from './problems.js'
 import { QueuePage } from './queues/queue-page.js'
-import { Queues } from './queues/queues.js'
 import { ServicePage } from './service-page.js'
 import { SignIn } from './sign-in.js'
 import { StackPage } from './stack-page.js'
@@ -108,7 +107,7 @@ function Page({ address }: { address: Address }) {
   const { services, nodes, queues, identity } = useDashboard()
   if (kind === 'queues' || kind === '') {
     if (queues === undefined) return <p class="muted">Loading the queues…</p>
-    if (name === '') return <Queues queues={queues} />
+    if (name === '') return <QueuesPage queues={queues} query={query} />
     const queue = queues.find(({ id }) => id === name)
     if (queue) return <QueuePage queue={queue} query={query} />
   }

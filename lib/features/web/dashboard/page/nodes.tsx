@@ -42,7 +42,7 @@ export function NodeTable({ nodes }: { nodes: readonly NodeRow[] }) {
       <thead>
         <tr>
           <th>Name</th>
-          <th class="figure">Tasks</th>
+          <th>Tasks</th>
           {hasUsage && <th>Host CPU</th>}
           {hasUsage && <th>Host memory</th>}
         </tr>
@@ -51,13 +51,14 @@ export function NodeTable({ nodes }: { nodes: readonly NodeRow[] }) {
         {nodes.map((node) => (
           <tr key={node.id}>
             <td class="name">
-              <span class="row">
-                <a href={hrefOf('nodes', node.name)}>{node.name}</a> <NodeBadges node={node} />
+              <span class="row node-name">
+                <a href={hrefOf('nodes', node.name)} title={node.name}>
+                  {node.name}
+                </a>{' '}
+                <NodeBadges node={node} />
               </span>
             </td>
-            <td class="figure" data-label="Tasks">
-              {tasks.filter((task) => task.node === node.id && task.isRunning).length}
-            </td>
+            <td data-label="Tasks">{tasks.filter((task) => task.node === node.id && task.isRunning).length}</td>
             {hasUsage && share('CPU', node, usage.get(node.id)?.hostCpus, node.capacity.cpus)}
             {hasUsage && share('Memory', node, usage.get(node.id)?.hostMemoryBytes, node.capacity.memoryBytes)}
           </tr>

@@ -49,6 +49,10 @@ function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: S
   const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
   const failing = wanted.filter(({ tone, state }) => tone === 'bad' || state === 'restarting').length
   const isOnlyStarting = healthy < wanted.length && wanted.every(({ tone }) => tone === 'ok' || tone === 'busy')
+  const others = wanted.length - healthy - failing
+  const tasksNote = [failing > 0 && `${failing} failing`, others > 0 && `${others} ${isOnlyStarting ? 'starting' : 'not ready'}`]
+    .filter(Boolean)
+    .join(', ')
   const doubt = why ? `: ${why}` : unknown ? ' if they can reach each other' : ''
   const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum reachable'
   // Without a leader, the manager that was asked still knows which of the others respond.
@@ -70,13 +74,7 @@ function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: S
         name="Tasks"
         {...share(healthy, wanted.length)}
         {...(isOnlyStarting && { tone: 'busy' })}
-        note={
-          healthy === wanted.length
-            ? 'healthy'
-            : failing > 0
-              ? `${failing} failing`
-              : `${wanted.length - healthy} ${isOnlyStarting ? 'starting' : 'not ready'}`
-        }
+        note={tasksNote || (wanted.length === 0 ? 'none' : 'healthy')}
         isOld={isOld}
       />
       <QueuedJobs />

@@ -41,7 +41,15 @@ export function drawGraph(box: HTMLElement, { colours, text, isBinary, onPoint }
     cursor: { y: false, drag: { x: false }, sync: { key: 'hour' } },
     scales: { y: { range: (_plot, _least, most) => [0, most > 0 ? most * 1.1 : 1] } },
     axes: [
-      { ...axis, size: 20, space: 50, incrs: minuteSteps, grid: { show: false }, values: (_plot, at) => at.map(minute.format) },
+      {
+        ...axis,
+        gap: 8,
+        size: 24,
+        space: 50,
+        incrs: minuteSteps,
+        grid: { show: false },
+        values: (_plot, at) => at.map(minute.format),
+      },
       {
         ...axis,
         incrs: isBinary ? byteSteps : decimalSteps,

@@ -1,7 +1,7 @@
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf } from '../address.js'
 import { formatNumber, formatRate, formatTimeSpan } from '../format.js'
-import { Badge, colourOf, Title, useShowMore } from '../parts.js'
+import { Badge, colourOf, useShowMore } from '../parts.js'
 
 const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined | false>> = {
   Waiting: ({ counts }) => formatNumber(counts.waiting),
@@ -15,17 +15,15 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
 }
 
 /** The dashboard's table of job queues. Those with a warning or with dead-letter jobs come first. */
-export function Queues({ queues }: { queues: readonly QueueRow[] }) {
+export function QueueTable({ queues }: { queues: readonly QueueRow[] }) {
   const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
   const [displayed, more] = useShowMore(
     [...queues].sort((a, b) => troubleOf(b) - troubleOf(a) || a.name.localeCompare(b.name)),
     50,
   )
   return (
-    <section class="panel stack" aria-label="Queues">
-      <Title name="Queues" />
-      {displayed.length === 0 && <p class="empty">No queues. A queue appears with its first job or schedule.</p>}
-      <table hidden={displayed.length === 0}>
+    <div>
+      <table>
         <thead>
           <tr>
             <th>Name</th>
@@ -58,6 +56,6 @@ export function Queues({ queues }: { queues: readonly QueueRow[] }) {
         </tbody>
       </table>
       {more}
-    </section>
+    </div>
   )
 }
