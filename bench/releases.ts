@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import { ReleaseYard } from '../test/cluster/releases.js'
 import { lacksRelease, lastRelease } from '../test/support/earlier-releases.js'
 import type { ComparedRow } from './releases/comparison.js'
+import { dashboardRows } from './releases/dashboard.js'
 import { callRows, idleRows, routeRows, startRows, taskRows } from './releases/measures.js'
 import { proxyRows, tunnelRows } from './releases/traffic.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
@@ -24,6 +25,7 @@ const parts = new Map(
     tunnel: tunnelRows,
     proxy: proxyRows,
     tasks: taskRows,
+    dashboard: dashboardRows,
   }),
 )
 const chosen = only?.split(',') ?? [...parts.keys()]

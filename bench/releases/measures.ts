@@ -18,7 +18,7 @@ import { alternate, type ComparedRow, compared, eachOf, type Pair } from './comp
 type Builds = Pair<string>
 
 const run = promisify(execFile)
-const entryOf = (build: string): string => pathToFileURL(join(build, 'index.js')).href
+export const entryOf = (build: string): string => pathToFileURL(join(build, 'index.js')).href
 /** Many short rounds let both sides meet the same changes in the machine's speed. */
 const roundMs = 400
 
