@@ -1,4 +1,4 @@
-// Makes the pictures that the README shows, in screenshots/. Needs a build and Chromium.
+// Makes the pictures of the README and of the lab's guide, in screenshots/. Needs a build and Chromium.
 // Usage: node scripts/screenshots.mjs [SCENE...]
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -7,22 +7,26 @@ import { launchBrowser, openPage } from '../dist/test/support/browser.js'
 import { dashboardScene } from './dashboard-scene.mjs'
 
 const root = dirname(import.meta.dirname)
-const pageOptions = { colorScheme: 'dark', viewport: { width: 1280, height: 860 } }
+const pageOptions = { colorScheme: 'dark', viewport: { width: 1280, height: 752 } }
 
-/** Each scene sets up a page and saves its picture at `path`. */
+/** Each scene sets up a page and saves its picture in `folder`. */
 const scenes = {
-  dashboard: (browser, path) => dashboardScene(browser, path, pageOptions),
-  async lab(browser, path) {
+  dashboard: (browser, folder) => dashboardScene(browser, join(folder, 'dashboard.png'), pageOptions),
+  async lab(browser, folder) {
     const twoLeaders = lessons[3].link.replace(/&at=\d+/, '&at=1050')
-    const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, pageOptions)
-    await page.screenshot({ path })
+    const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, {
+      ...pageOptions,
+      viewport: { width: 1280, height: 962 },
+    })
+    // As a PNG, this picture would take the package over its size limit.
+    await page.screenshot({ path: join(folder, 'lab.webp'), quality: 75 })
   },
 }
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(scenes)
 const browser = await launchBrowser()
 try {
-  for (const name of names) await scenes[name](browser, join(root, 'screenshots', `${name}.png`))
+  for (const name of names) await scenes[name](browser, join(root, 'screenshots'))
 } finally {
   await browser.close()
 }

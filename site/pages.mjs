@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 
 const { dirname, extname, join, relative } = posix
 const codeOrLink = /^ *```[\s\S]*?^ *```|\]\((?![a-z]+:|#)([^)#\s]+)/gm
-const isImage = (path) => /\.(png|svg)$/.test(path)
+const isImage = (path) => /\.(png|svg|webp)$/.test(path)
 
 /** The path of a file's page. The generator skips hidden files, and serves index.md for a folder. */
 export function pageOf(path) {
