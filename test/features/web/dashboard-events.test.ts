@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { eventsAbout, filterEvents, groupEvents } from '../../../lib/features/web/dashboard/event-groups.js'
-import { crashMessageOf, sentenceOf } from '../../../lib/features/web/dashboard/event-text.js'
+import { crashMessageOf, sentenceOf, toneOfEvent } from '../../../lib/features/web/dashboard/event-text.js'
 import type { EventRow } from '../../../lib/features/web/dashboard/protocol.js'
 
 /** @param text `KIND NAME ACTION`, then optionally `|DETAIL`, `|REQUESTER` and `|OUTPUT`. */
@@ -24,9 +24,18 @@ t.test('an event reads as a sentence', async (t) => {
     ['task web.* moved|1 more', '1 more task of web moved'],
     ['job bill started', 'Job bill started its run'],
     ['service a@b updated|100% $& @', 'Service a@b was updated: 100% $& @'],
+    ['node w1 left|stopped', 'Node w1 was stopped'],
+    ['node w1 updated|availability drain', 'Node w1 began draining'],
+    ['node w1 updated|disk stalled', 'The disk of node w1 stalled'],
+    ['node w1 updated|labels zone', 'Node w1 was updated: labels zone'],
     ['gadget x spun-up', 'Gadget x was spun up'],
   ] as const)
     t.equal(sentenceOf(eventOf(event)).join(''), sentence)
+})
+
+t.test('a stalled disk and deleted data count as failures or warnings', async (t) => {
+  const texts = ['node a updated|disk stalled', 'volume a evicted|early', 'node a updated|disk recovered']
+  t.strictSame(texts.map(eventOf).map(toneOfEvent), ['bad', 'warn', 'busy'])
 })
 
 t.test('the message of a crash is found among its last lines', async (t) => {
@@ -45,12 +54,15 @@ t.test('the message of a crash is found among its last lines', async (t) => {
 t.test('repeats are grouped, and different events are not', async (t) => {
   const crash = (task: string, node = 'w1', output = 'Error: a') =>
     `task ${task} failed|on ${node}: exited with code 1||${output}`
+  const deploy = 'service a updated|task.env|ann'
   for (const [name, events, groups] of [
     ['replicas and nodes', [crash('web.1'), crash('web.2', 'w2')], '1,0'],
     ['two crash loops', [crash('a.1'), crash('b.1'), crash('a.1'), crash('b.1')], '3,1 2,0'],
     ['another message', [crash('a.1'), crash('a.1', 'w1', 'Error: b')], '1 0'],
     ['another process id', [crash('a.1', 'w1', '[71] died'), crash('a.1', 'w1', '[802] died')], '1,0'],
-    ['a deploy between', [crash('a.1'), 'service a updated|task.env|ann', crash('a.1')], '2 1 0'],
+    ['a deploy between', [crash('a.1'), deploy, crash('a.1')], '2 1 0'],
+    ['two like deploys between', [crash('a.1'), deploy, crash('a.1'), deploy, crash('a.1')], '4 3 2 1 0'],
+    ['two like deploys in a row', [deploy, deploy], '1,0'],
     ['another service’s deploy', [crash('a.1'), 'service b updated|task.env|ann', crash('a.1')], '2,0 1'],
     ['stop, start, stop', ['service a stopped||ann', 'service a started||ann', 'service a stopped||ann'], '2 1 0'],
     ['two scalings', ['service a autoscaled|1 to 2', 'service a autoscaled|2 to 3'], '1 0'],
@@ -59,17 +71,22 @@ t.test('repeats are grouped, and different events are not', async (t) => {
   ] as const)
     t.equal(
       groupEvents(events.map(eventOf))
-        .map((group) => group.map(({ id }) => id))
+        .map((group) => group.events.map(({ id }) => id))
         .join(' '),
       groups,
       name,
     )
 })
 
+t.test('a group keeps its key while its oldest events expire', async (t) => {
+  const events = ['service a created||ann', 'task a.1 failed', 'task a.1 failed', 'task a.2 failed'].map(eventOf)
+  t.equal(groupEvents(events.toSpliced(1, 1))[0]?.key, groupEvents(events.slice(0, 3))[0]!.key)
+})
+
 t.test('every event is in exactly one group', async (t) => {
   const texts = fc.constantFrom('task a.1 failed', 'task b.1 failed', 'service a restarted||ann', 'node a lost')
   const property = fc.property(fc.array(texts), (all) => {
-    const ids = groupEvents(all.map(eventOf)).flatMap((group) => group.map(({ id }) => id))
+    const ids = groupEvents(all.map(eventOf)).flatMap((group) => group.events.map(({ id }) => id))
     return ids.length === all.length && new Set(ids).size === all.length
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1 }))

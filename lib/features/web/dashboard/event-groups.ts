@@ -2,8 +2,12 @@
 import { crashMessageOf, sentenceOf, toneOfEvent } from './event-text.js'
 import type { EventRow } from './protocol.js'
 
-/** An event and its earlier repeats, newest first. */
-export type EventGroup = [EventRow, ...EventRow[]]
+export interface EventGroup {
+  /** Stays the same when repeats arrive or expire, so that an open trace stays open. */
+  readonly key: string
+  /** An event and its earlier repeats, newest first. */
+  readonly events: readonly [EventRow, ...EventRow[]]
+}
 
 /** As stored in the page's URL. */
 export interface EventFilter {
@@ -44,20 +48,18 @@ export function filterEvents(events: readonly EventRow[], { text = '', kind, onl
  * ends all groups of its subject, so that the crashes before and after a deploy stay apart.
  */
 export function groupEvents(events: readonly EventRow[]): EventGroup[] {
-  const groups: EventGroup[] = []
-  const openBySubject = new Map<string, Map<string, EventGroup>>()
-  for (const event of events.toSorted((a, b) => Number(b.id) - Number(a.id))) {
+  const groups = new Map<string, EventGroup['events']>()
+  const latestBySubject = new Map<string, { readonly repeatKey: string; readonly requestId: string }>()
+  for (const event of events.toSorted((a, b) => Number(a.id) - Number(b.id))) {
     const { kind, name } = subjectOf(event) ?? event
-    const open = openBySubject.get(`${kind} ${name}`) ?? new Map<string, EventGroup>()
-    openBySubject.set(`${kind} ${name}`, open)
-    const key = repeatKeyOf(event)
-    if (open.get(key)?.push(event)) continue
-    if (event.by !== undefined) open.clear()
-    const group: EventGroup = [event]
-    open.set(key, group)
-    groups.push(group)
+    const [subject, repeatKey] = [`${kind} ${name}`, repeatKeyOf(event)]
+    const latest = latestBySubject.get(subject)
+    const requestId = event.by !== undefined && repeatKey !== latest?.repeatKey ? event.id : (latest?.requestId ?? '')
+    latestBySubject.set(subject, { repeatKey, requestId })
+    const key = `${subject} ${requestId} ${repeatKey}`
+    groups.set(key, [event, ...(groups.get(key) ?? [])])
   }
-  return groups
+  return Array.from(groups, ([key, events]) => ({ key, events })).sort((a, b) => Number(b.events[0].id) - Number(a.events[0].id))
 }
 
 /** Leaves out what differs between repeats: the node, a run's time, and the numbers in a message, such as a process id. */

@@ -45,7 +45,7 @@ const sentences: Readonly<Record<string, string>> = {
   'volume uncopied': 'A snapshot of volume @ failed',
   'node joined': 'Node @ joined as a %',
   'node lost': 'Node @ went down',
-  'node left': 'Node @ left the cluster',
+  'node left': 'Node @ was stopped',
   'node found': 'Node @ is back',
   'node promoted': 'Node @ was promoted to manager',
   'node demoted': 'Node @ was demoted to worker',
@@ -54,26 +54,41 @@ const sentences: Readonly<Record<string, string>> = {
   'cluster rotated': 'Cluster @ got a new %',
 }
 
+/** By kind, action and detail, for events whose detail is all that happened. */
+const wholeSentences: Readonly<Record<string, readonly [sentence: string, tone?: StatusTone]>> = {
+  'node left stopped': ['Node @ was stopped'],
+  'node updated availability active': ['Node @ was activated'],
+  'node updated availability drain': ['Node @ began draining'],
+  'node updated availability pause': ['Node @ was paused'],
+  'node updated becoming manager': ['Node @ is becoming a manager'],
+  'node updated becoming worker': ['Node @ is becoming a worker'],
+  'node updated host is shutting down': ['The host of node @ is shutting down', 'warn'],
+  'node updated disk stalled': ['The disk of node @ stalled', 'bad'],
+  'node updated disk recovered': ['The disk of node @ recovered'],
+}
+
 const badAction = /^(?:failed|rejected|lost|uncopied|rolling-back|rolled-back|certificate-(?:failing|expired))$/
 const warningAction =
-  /^(?:lacks-nodes|limited|paused|unready|unbound|skipped|failed-over|rebalance-stopped|certificate-expiring)$/
+  /^(?:lacks-nodes|limited|paused|unready|unbound|evicted|skipped|failed-over|rebalance-stopped|certificate-expiring)$/
 
 export function sentenceOf({ kind, action, name, detail }: EventRow): EventSentence {
   const noun = kind.charAt(0).toUpperCase() + kind.slice(1)
-  const template = sentences[`${kind} ${action}`] ?? `${noun} @ was ${action.replaceAll('-', ' ')}`
+  const [whole] = wholeSentences[`${kind} ${action} ${detail}`] ?? []
+  const template = whole ?? sentences[`${kind} ${action}`] ?? `${noun} @ was ${action.replaceAll('-', ' ')}`
   const [before = '', predicate = ''] = template.split('@')
   const verb = predicate.replace(' %', '')
   // The cluster sums up a mass failure as `web.*`, with a detail such as "997 more".
   if (kind === 'task' && name.endsWith('.*'))
     return [`${detail} ${detail === '1 more' ? 'task' : 'tasks'} of `, name.slice(0, -2), verb]
-  if (detail === '') return [before, name, verb]
+  if (detail === '' || whole !== undefined) return [before, name, verb]
   // A task that never had a node has only a reason as its detail.
   const isInline = verb !== predicate && (kind !== 'task' || /^(?:on|from) /.test(detail))
   return [before, name, `${verb}${isInline ? '' : ':'} ${detail}`]
 }
 
-export function toneOfEvent({ action }: EventRow): StatusTone {
-  return badAction.test(action) ? 'bad' : warningAction.test(action) ? 'warn' : 'busy'
+export function toneOfEvent({ kind, action, detail }: EventRow): StatusTone {
+  const [, tone = 'busy'] = wholeSentences[`${kind} ${action} ${detail}`] ?? []
+  return badAction.test(action) ? 'bad' : warningAction.test(action) ? 'warn' : tone
 }
 
 /** Stack frames, the brackets around an error's fields, and what Node.js and Go print after a trace. */

@@ -62,12 +62,11 @@ function EventList({ groups, none, isBrief = false }: { groups: readonly EventGr
   if (groups.length === 0) return <p class="muted">{none}</p>
   return (
     <ul class={isBrief ? 'events brief' : 'events'}>
-      {groups.map((group) => {
+      {groups.map(({ key, events: group }) => {
         const [event] = group
         const message = crashMessageOf(event.lines)
-        // The key is the oldest event, so that an open trace stays open when the crash repeats.
         return (
-          <li key={group.at(-1)?.id} class={toneOfEvent(event)}>
+          <li key={key} class={toneOfEvent(event)}>
             <Time atMs={event.atMs} />
             <div>
               <p title={isBrief ? sentenceOf(event).join('') : undefined}>
@@ -104,7 +103,7 @@ function Sentence({ event }: { event: EventRow }) {
   )
 }
 
-function Repeats({ group }: { group: EventGroup }) {
+function Repeats({ group }: { group: readonly EventRow[] }) {
   const [isOpen, setOpen] = useState(false)
   const [displayed, more] = useShowMore(isOpen ? group : [], 10)
   return (
