@@ -4,14 +4,15 @@
  * offered.
  */
 import t from 'tap'
-import { routeUrls } from '../../../lib/features/web/dashboard/detail-rows.js'
+import { routeUrls, runRow } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { accessTokenIn } from '../../../lib/features/web/dashboard/key-sessions.js'
 import { LinkKeyAuth, linkLifetimeMs } from '../../../lib/features/web/dashboard/link-key-auth.js'
-import { serviceRow, taskRows } from '../../../lib/features/web/dashboard/rows.js'
+import { jobRow } from '../../../lib/features/web/dashboard/queue-rows.js'
+import { eventRow, problemRows, serviceRow, taskRows } from '../../../lib/features/web/dashboard/rows.js'
 import { sortedServices, tilesOf } from '../../../lib/features/web/dashboard/summary.js'
 import { DashboardTables } from '../../../lib/features/web/dashboard/tables.js'
 import { isOwnOrigin, isPrivate } from '../../../lib/features/web/dashboard/transport.js'
-import type { Service, Task } from '../../../lib/index.js'
+import type { ProblemList, QueueJobSummary, Service, Task } from '../../../lib/index.js'
 
 /**
  * The defaults of a task, which is one attempt to run a slot (a replica). `current` means that it has the service's current spec.
@@ -25,6 +26,19 @@ function rowsOf(tasks: readonly Partial<Task>[], wallMs = 0) {
     wallMs,
   )
 }
+
+t.test('reasons lose their terminal codes, and the marks that reorder text', async (t) => {
+  const why = '\x1b[31mno\x1b[0m \u202edatabase'
+  const at = new Date(0)
+  const texts = [
+    rowsOf([{ ...failed, why }])[0]?.why,
+    eventRow({ id: 1, at, kind: 'task', action: 'failed', name: 'web.1', detail: why, text: '' }).detail,
+    problemRows({ items: [{ id: 'a', detail: why, since: at }], omitted: 0 } as unknown as ProblemList)[0]?.detail,
+    runRow({ state: 'failed', startedAt: at, why } as Parameters<typeof runRow>[0]).why,
+    jobRow({ at, errors: [{ message: why }] } as unknown as QueueJobSummary).error,
+  ]
+  t.strictSame(new Set(texts), new Set(['no database']))
+})
 
 t.test('a slot shows its live tasks, and a failure for as long as it matters', async (t) => {
   // Columns: the tasks (newest first), the milliseconds since they changed, and the expected rows as `tone state why`.

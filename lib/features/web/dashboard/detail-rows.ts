@@ -6,6 +6,7 @@
 import { formatMemory } from '../../../base/text/size-text.js'
 import { linesOfFates } from '../../../model/data/fate-lines.js'
 import { truncateEventText } from '../../../model/event.js'
+import { plainText } from '../../../model/tasks/log-text.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
 import { hiddenValue, isPrivateLabel, redactValues } from '../../../model/tenants/hidden.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
@@ -77,7 +78,7 @@ export function specRows(spec: object): [path: string, value: string][] {
 }
 
 export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow {
-  return { state, tone: tones[state] ?? 'off', atMs: startedAt.getTime(), endedAtMs: endedAt?.getTime(), why }
+  return { state, tone: tones[state] ?? 'off', atMs: startedAt.getTime(), endedAtMs: endedAt?.getTime(), why: plainText(why) }
 }
 
 export function releaseRow(release: StackRelease): ReleaseRow {

@@ -1,5 +1,7 @@
 /** Converts job queues, jobs and schedules to the rows that the dashboard's server sends to the browser. */
+
 import { inspect } from 'node:util'
+import { plainText } from '../../../model/tasks/log-text.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
 import type { QueueJob, QueueJobSummary, QueueStatus, QueueTotals } from '../../../protocol/contract/apps/queues.js'
@@ -32,7 +34,8 @@ export class QueueMeter {
 }
 
 export function jobRow({ id, state, group, attempts, at, errors, progress }: QueueJobSummary): JobRow {
-  return { id, state, group, attempts, atMs: at.getTime(), error: errors.at(-1)?.message, progress: progressOf(progress) }
+  const error = errors.at(-1)?.message
+  return { id, state, group, attempts, atMs: at.getTime(), error: error && plainText(error), progress: progressOf(progress) }
 }
 
 export function scheduleRow(schedule: QueueSchedule): ScheduleRow {
@@ -52,14 +55,21 @@ export function jobDetails(job: QueueJob): JobDetails {
   const { priority, attemptsMax, node, addedAt, data, result, errors, logs } = job
   return {
     ...jobRow(job),
-    logs,
+    logs: logs.map(plainText),
     priority,
     attemptsMax,
     node,
     addedAtMs: addedAt.getTime(),
     data: textOf(data),
     result: result === undefined ? undefined : textOf(result),
-    errors: errors.map(({ at, ...error }) => ({ ...error, atMs: at.getTime() })).reverse(),
+    errors: errors
+      .map(({ at, message, stack, ...error }) => ({
+        ...error,
+        message: plainText(message),
+        ...(stack && { stack: plainText(stack) }),
+        atMs: at.getTime(),
+      }))
+      .reverse(),
   }
 }
 

@@ -75,7 +75,7 @@ export function serviceRow(service: Service, wallMs: number): ServiceRow {
     verbs: actionsOf(service),
     shell: canExec ? (isContainer(spec.task) ? 'terminal' : 'lines') : undefined,
     rollout: rollout && isOpen(rollout) ? { done: rollout.done, failed: rollout.failed, total: rollout.total } : undefined,
-    ...serviceCondition(service, wallMs),
+    ...withPlainReason(serviceCondition(service, wallMs)),
   }
 }
 
@@ -132,7 +132,7 @@ function serviceCondition(service: Service, wallMs: number): Condition {
   // An earlier rollback must not hide that nothing serves now.
   const isDown = desired > 0 && ready === 0
   if (rollout !== undefined && !asleep && (isUnderWay(rollout) || !isDown)) {
-    const { phase, reason, rollback, isDismissed } = rollout
+    const { phase, reason = '', rollback, isDismissed } = rollout
     if (phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted')
       return { state: 'canary', tone: 'busy', why: reason }
     const isVisible =
@@ -165,7 +165,9 @@ export function taskRows(tasks: readonly Task[], wallMs: number): DashboardTaskR
     if (isTerminal(task.observed) && !isLastFailure) return []
     const isRunning = task.observed === 'running' && !task.away
     const lifecycle = { createdAtMs: task.createdAt.getTime(), restarts: restartsOf(tasks, at), isRunning }
-    return [{ id, service, serviceName, slot, node, version, ...lifecycle, ...taskCondition(task, earlier, wallMs) }]
+    return [
+      { id, service, serviceName, slot, node, version, ...lifecycle, ...withPlainReason(taskCondition(task, earlier, wallMs)) },
+    ]
   })
 }
 
@@ -202,10 +204,15 @@ function hasFailed({ observed }: Task): boolean {
   return observed === 'failed' || observed === 'rejected'
 }
 
+/** A reason may quote a task's error or its health check's output. */
+function withPlainReason(condition: Condition): Condition {
+  return { ...condition, why: plainText(condition.why) }
+}
+
 export function eventRow(event: ClusterEvent): EventRow {
   const { id, at, kind, action, detail, by, lines = [] } = event
   const name = qualifiedName(event, event.name)
-  return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines: lines.map(plainText) }
+  return { id: String(id), atMs: at.getTime(), kind, name, action, detail: plainText(detail), by, lines: lines.map(plainText) }
 }
 
 export function problemRows({ items, omitted, unchecked = [], limitedTo }: ProblemList): ProblemRow[] {
@@ -221,7 +228,7 @@ export function problemRows({ items, omitted, unchecked = [], limitedTo }: Probl
         rank,
         tone: severity === 'critical' ? 'bad' : 'warn',
         title,
-        detail,
+        detail: plainText(detail),
         remedy,
         sinceMs: since.getTime(),
         isOld: stale,
