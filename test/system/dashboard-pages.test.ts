@@ -63,8 +63,40 @@ t.test('the pages', { skip: noBrowser, timeout: 600_000 }, async (t) => {
     t.match(await page.locator('.meters').textContent(), /Host CPU(?:100|\d\d?)% of \d+ cores?/)
   })
 
-  await t.test('problems are one line each, and a crash loop is one event with its message', async (t) => {
+  await t.test('Back returns to the same place in a list, and a link opens a page at its top', async (t) => {
+    await page.setViewportSize({ width: 1280, height: 400 })
+    await go('services')
+    const last = page.getByRole('button', { name: 'wiki_worker', exact: true })
+    await last.scrollIntoViewIfNeeded()
+    const place = await page.evaluate('scrollY')
+    await last.click()
+    await page.getByRole('heading', { name: 'Service wiki_worker' }).waitFor()
+    t.equal(await page.evaluate('scrollY'), 0)
+    await page.goBack()
+    await page.getByLabel('Filter').waitFor()
+    t.equal(await page.evaluate('scrollY'), place)
+  })
+
+  await t.test('the keyboard can scroll the trace of a dead job', async (t) => {
+    await scenes.deadJob()
+    await page.setViewportSize({ width: 390, height: 1000 })
+    await go('queues/default/mail?state=dead')
+    await page.locator('.jobs a').click()
+    await page.locator('.job details pre').waitFor()
+    t.strictSame([await accessibilityViolations(page), await sidewaysOverflows(page)], [[], []])
+  })
+
+  await t.test('an expanded problem stays while worse ones arrive', async (t) => {
+    await go('')
+    const title = page.getByText('Queue mail has 1 dead job')
+    await title.click()
     await scenes.failing()
+    await page.locator('.problem.bad').nth(2).waitFor()
+    t.ok(await title.isVisible())
+    await page.reload()
+  })
+
+  await t.test('problems are one line each, and a crash loop is one event with its message', async (t) => {
     await walk(t, ['Overview'])
     await page.getByRole('region', { name: 'Needs attention' }).getByText('Show more').waitFor()
     await fitsOneScreen(t)

@@ -167,7 +167,9 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
       const { page, problems } = await openPage(browser, url, { viewport: { width: 320, height: 640 } })
       await page.getByLabel('Access key').fill((await shop.access.create({ name: role, role })).key)
       await page.keyboard.press('Enter')
-      await page.getByRole('link', { name: 'Queues', exact: true }).click()
+      if (role === 'viewer') await page.getByRole('link', { name: 'Queues', exact: true }).click()
+      await page.getByLabel('Filter').pressSequentially('shop', { delay: 100 })
+      t.equal(await page.getByLabel('Filter').inputValue(), 'shop', 'the filter keeps the focus')
       const sections = role === 'viewer' ? ['Overview', 'Services', 'Nodes', 'Queues', 'Events'] : ['Queues']
       const queues = page.getByRole('region', { name: 'Queues' }).getByRole('link')
       t.equal(await queues.textContent(), `shop/${odd}`)

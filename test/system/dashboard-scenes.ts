@@ -34,7 +34,14 @@ export class DashboardScenes {
     await createQueue(this.manager, 'mail').add({ to: 'ann' }, { delayMs: 3_600_000 })
   }
 
-  /** A crash loop, services that fit no node, a dead job, and a node that has left. */
+  async deadJob(): Promise<void> {
+    const queue = createQueue(this.manager, 'mail', { attemptsMax: 1 })
+    const worker = queue.work(() => Promise.reject(new Error('550 no such mailbox')))
+    await Promise.allSettled([(await queue.add({ to: 'bob' })).result()])
+    await worker.stop()
+  }
+
+  /** A crash loop, services that fit no node, and a node that has left. */
   async failing(): Promise<void> {
     const { services } = this.manager
     const crash = `throw new Error('DATABASE_URL is not set ${markup}')`
@@ -49,10 +56,6 @@ export class DashboardScenes {
         task: { driver: 'inline', command: ['serve'] },
         placement: { constraints: ['node.labels.gpu == yes'] },
       })
-    const queue = createQueue(this.manager, 'mail', { attemptsMax: 1 })
-    const worker = queue.work(() => Promise.reject(new Error('550 no such mailbox')))
-    await Promise.allSettled([(await queue.add({ to: 'bob' })).result()])
-    await worker.stop()
     await this.peers.pop()?.stop()
     await eventually('the problems are listed', async () => (await this.manager.problems()).items.length >= 5)
   }

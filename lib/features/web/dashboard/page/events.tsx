@@ -9,7 +9,7 @@ import { FilterInput, Panel, Time, Title, useShowMore } from './parts.js'
 
 export function EventsPage({ query }: { query: string }) {
   const { events } = useDashboard()
-  const [filter, change] = useQuery<EventFilter>('events', query)
+  const [filter, change] = useQuery<EventFilter>(query)
   const groups = useMemo(() => groupEvents(filterEvents(events, filter)), [events, filter])
   const [displayed, more] = useShowMore(groups, 50)
   const kinds = new Set([...events.map(({ kind }) => kind), ...(filter.kind ? [filter.kind] : [])])

@@ -10,7 +10,7 @@ import { Volumes } from './volumes.js'
 
 export function ServicesPage({ query }: { query: string }) {
   const { services } = useDashboard()
-  const { matches, input } = useFilter('services', query, 'Filter by name, state or label')
+  const { matches, input } = useFilter(query, 'Filter by name, state or label')
   const found = services.filter(({ name, stack = '', state, labels }) => matches(name, stack, state, ...labels))
   return (
     <section class="panel stack" aria-label="Services">
@@ -25,7 +25,7 @@ export function ServicesPage({ query }: { query: string }) {
 /** A service's name finds the nodes that run it. */
 export function NodesPage({ query }: { query: string }) {
   const { nodes, tasks } = useDashboard()
-  const { matches, input } = useFilter('nodes', query, 'Filter by name, label or service')
+  const { matches, input } = useFilter(query, 'Filter by name, label or service')
   const hosts = new Set(tasks.filter(({ serviceName }) => matches(serviceName)).map(({ node }) => node))
   const found = nodes.filter(({ id, name, role, state, labels }) => hosts.has(id) || matches(name, role, state, ...labels))
   return (
@@ -40,7 +40,7 @@ export function NodesPage({ query }: { query: string }) {
 }
 
 export function QueuesPage({ queues, query }: { queues: readonly QueueRow[]; query: string }) {
-  const { matches, input } = useFilter('queues', query, 'Filter by name or state')
+  const { matches, input } = useFilter(query, 'Filter by name or state')
   const found = queues.filter(({ name, state }) => matches(name, state))
   return (
     <section class="panel stack" aria-label="Queues">
@@ -52,8 +52,8 @@ export function QueuesPage({ queues, query }: { queues: readonly QueueRow[]; que
   )
 }
 
-function useFilter(kind: 'services' | 'nodes' | 'queues', query: string, placeholder: string) {
-  const [{ text = '' }, change] = useQuery<{ readonly text?: string }>(kind, query)
+function useFilter(query: string, placeholder: string) {
+  const [{ text = '' }, change] = useQuery<{ readonly text?: string }>(query)
   const search = text.trim().toLowerCase()
   const matches = (...texts: string[]): boolean => texts.some((each) => each.toLowerCase().includes(search))
   const input = (

@@ -31,7 +31,6 @@ export function Title({ kind, name, children }: { kind?: string; name: string; c
   const heading = useRef<HTMLHeadingElement>(null)
   useLayoutEffect(() => {
     document.title = `${name} · skein`
-    scrollTo(0, 0)
     heading.current?.focus({ preventScroll: true })
     return () => {
       document.title = 'skein dashboard'
@@ -157,15 +156,23 @@ export function metricCells(all: readonly (DashboardMetrics | undefined)[]) {
   return { heads, cellsOf }
 }
 
-/** Returns the first items, and a button for more. Every list is drawn this way, so the page's size is bounded. */
-export function useShowMore<T>(items: readonly T[], count: number): [readonly T[], ComponentChildren] {
+/**
+ * Returns the first items, and a button for more. Every list is drawn this way, so the page's size is bounded.
+ * @param isKept Chooses items that stay even when others push them past the limit.
+ */
+export function useShowMore<T>(
+  items: readonly T[],
+  count: number,
+  isKept?: (item: T) => boolean,
+): [readonly T[], ComponentChildren] {
   const [limit, setLimit] = useState(count)
-  const more = items.length > limit && (
+  const displayed = items.filter((item, at) => at < limit || isKept?.(item))
+  const more = items.length > displayed.length && (
     <button type="button" class="more" onClick={() => setLimit(limit * 3)}>
-      Show more ({items.length - limit} left)
+      Show more ({items.length - displayed.length} left)
     </button>
   )
-  return [items.slice(0, limit), more]
+  return [displayed, more]
 }
 
 export function Time({ atMs }: { atMs: number }) {

@@ -15,9 +15,11 @@ import { Age, Panel, useShowMore } from './parts.js'
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
   const { problems, services, nodes, queues, isOld } = useDashboard()
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
+  const [toggled, setToggled] = useState<ReadonlyMap<string, boolean>>(new Map())
   const [displayed, more] = useShowMore(
     chosen.sort((a, b) => a.rank - b.rank),
     3,
+    ({ id }) => toggled.get(id) === true,
   )
   const linkTo = (id: string | undefined) => {
     if (id === here) return undefined
@@ -45,7 +47,13 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
     <div class="problems">
       <Panel title={chosen.every(({ tone }) => tone === 'off') ? 'Notes' : 'Needs attention'}>
         {displayed.map((problem) => (
-          <Problem key={problem.id} problem={problem} startsOpen={here !== undefined} link={linkTo(problem.subject)} />
+          <Problem
+            key={problem.id}
+            problem={problem}
+            isOpen={toggled.get(problem.id) ?? here !== undefined}
+            onToggle={(isOpen) => setToggled((was) => new Map(was).set(problem.id, isOpen))}
+            link={linkTo(problem.subject)}
+          />
         ))}
         {more}
       </Panel>
@@ -53,15 +61,21 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   )
 }
 
+interface ProblemProps {
+  readonly problem: ProblemRow
+  readonly isOpen: boolean
+  readonly onToggle: (isOpen: boolean) => void
+  readonly link: ComponentChildren
+}
+
 /** One line, which expands. A crashed task's log is read only then. */
-function Problem({ problem, startsOpen, link }: { problem: ProblemRow; startsOpen: boolean; link: ComponentChildren }) {
+function Problem({ problem, isOpen, onToggle, link }: ProblemProps) {
   const { tone, title, detail, remedy, sinceMs, isOld, about, crash, unknown } = problem
-  const [isOpen, setOpen] = useState(startsOpen)
   return (
     <details
       class={`problem ${isOld ? 'off' : tone}`}
       open={isOpen}
-      onToggle={({ currentTarget }) => setOpen(currentTarget.open)}
+      onToggle={({ currentTarget }) => onToggle(currentTarget.open)}
     >
       <summary>
         <span class="headline">

@@ -1,4 +1,5 @@
 /** The dashboard's table of services and stacks, with their live usage. A service's `verbs` are the actions that it offers now. */
+import type { TargetedKeyboardEvent } from 'preact'
 import type { DashboardMetrics, ServiceRow } from '../protocol.js'
 import { stackState, stackTasks, stackUsage } from '../stack-summary.js'
 import { hrefOf } from './address.js'
@@ -112,15 +113,14 @@ function StackCells({ services }: { services: [ServiceRow, ...ServiceRow[]] }) {
 
 /** Opens with Space as well as with Enter, and the browser can open it in a new tab. */
 function ServiceLink({ name }: { name: string }) {
-  const href = hrefOf('services', name)
-  const onKeyDown = (event: KeyboardEvent): void => {
+  const onKeyDown = (event: TargetedKeyboardEvent<HTMLAnchorElement>): void => {
     if (event.key !== ' ') return
     event.preventDefault()
-    location.hash = href
+    event.currentTarget.click()
   }
   return (
     // biome-ignore lint/a11y/useSemanticElements: a button element has no address
-    <a class="opener" role="button" href={href} onKeyDown={onKeyDown}>
+    <a class="opener" role="button" href={hrefOf('services', name)} onKeyDown={onKeyDown}>
       {name}
     </a>
   )

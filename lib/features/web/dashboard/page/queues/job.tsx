@@ -66,9 +66,9 @@ function Details(job: JobDetails) {
     Group: group,
     Worker: node,
     Progress: progress && <Progress {...progress} />,
-    Logs: logs.length > 0 && <pre>{logs.join('\n')}</pre>,
-    Data: <pre>{data}</pre>,
-    Result: result && <pre>{result}</pre>,
+    Logs: logs.length > 0 && <Block text={logs.join('\n')} />,
+    Data: <Block text={data} />,
+    Result: result && <Block text={result} />,
   }
   return (
     <>
@@ -79,9 +79,14 @@ function Details(job: JobDetails) {
             <b>Attempt {attempt}</b> <Badge tone="bad">{reason}</Badge> <small>on {node}</small> <Time atMs={atMs} />
           </summary>
           <p>{message}</p>
-          {stack && <pre>{stack}</pre>}
+          {stack && <Block text={stack} />}
         </details>
       ))}
     </>
   )
+}
+
+function Block({ text }: { text: string }) {
+  // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the text
+  return <pre tabIndex={0}>{text}</pre>
 }
