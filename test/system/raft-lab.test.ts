@@ -201,6 +201,8 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(await page.textContent('output'), 'S3 leads term 2, and S1 leads term 1')
     t.notMatch(await page.textContent('body'), /propose/i)
     t.match(await page.getByRole('list', { name: 'Legend of messages' }).textContent(), /A AppendEntries/)
+    await visit(`${lessons[3]!.link.replace(/&at=\d+/, '&at=920')}&present=1`)
+    t.match(await page.locator('.legend').allTextContents(), [/^A AppendEntries Heartbeat Heartbeat reply$/], 'on a slide')
   })
 
   await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', longTimeout, async (t) => {

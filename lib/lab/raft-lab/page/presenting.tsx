@@ -7,7 +7,9 @@ import { departureSince } from '../moments.js'
 import { raftRules } from '../rules.js'
 import { brokenText } from '../safety.js'
 import { ContrastButton, LessonChoice } from './controls.js'
+import { Legend } from './legend.js'
 import { Logs } from './logs.js'
+import { flightsOf } from './messages.js'
 import { Lamps, Requests } from './panels.js'
 import type { Player, PlayerProps } from './player.js'
 import { Button } from './widgets.js'
@@ -52,6 +54,7 @@ export function Presenting({ player }: PlayerProps) {
       <main>
         <section class="panel stage" aria-label="Cluster">
           <div id="ring" />
+          <Legend only={flightsOf(player).map(({ message }) => message)} />
           <span role="timer">{formatLabSeconds(link.atMs)}</span>
           {off.length > 0 && <strong class="off">Off: {off.length > 1 ? `${off.length} rules` : off[0]}</strong>}
         </section>
