@@ -7,9 +7,10 @@ import t from 'tap'
 import { routeUrls, runRow } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { accessTokenIn } from '../../../lib/features/web/dashboard/key-sessions.js'
 import { LinkKeyAuth, linkLifetimeMs } from '../../../lib/features/web/dashboard/link-key-auth.js'
+import type { NodeRow } from '../../../lib/features/web/dashboard/protocol.js'
 import { jobRow } from '../../../lib/features/web/dashboard/queue-rows.js'
 import { eventRow, problemRows, serviceRow, taskRows } from '../../../lib/features/web/dashboard/rows.js'
-import { sortedServices, tilesOf } from '../../../lib/features/web/dashboard/summary.js'
+import { sortedNodes, sortedServices, tilesOf } from '../../../lib/features/web/dashboard/summary.js'
 import { DashboardTables } from '../../../lib/features/web/dashboard/tables.js'
 import { isOwnOrigin, isPrivate } from '../../../lib/features/web/dashboard/transport.js'
 import type { ProblemList, QueueJobSummary, Service, Task } from '../../../lib/index.js'
@@ -38,6 +39,22 @@ t.test('reasons lose their terminal codes, and the marks that reorder text', asy
     jobRow({ at, errors: [{ message: why }] } as unknown as QueueJobSummary).error,
   ]
   t.strictSame(new Set(texts), new Set(['no database']))
+})
+
+t.test('a drained node comes before the active ones, so that the overview shows it', async (t) => {
+  const nodes = [
+    { name: 'm1', role: 'manager' },
+    { name: 'w1' },
+    { name: 'w2', availability: 'drain' },
+    { name: 'w3', state: 'down' },
+  ]
+  const rows = nodes.map((node) => ({ role: 'worker', state: 'ready', availability: 'active', ...node }) as NodeRow)
+  t.equal(
+    sortedNodes(rows, [])
+      .map(({ name }) => name)
+      .join(),
+    'w3,w2,m1,w1',
+  )
 })
 
 t.test('a slot shows its live tasks, and a failure for as long as it matters', async (t) => {

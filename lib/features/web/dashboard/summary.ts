@@ -66,7 +66,7 @@ export function sortedServices(services: readonly ServiceRow[], problems: readon
   return [...services].sort((a, b) => rankOf(a) - rankOf(b) || compareTones(a.tone, b.tone) || compareNames(a.name, b.name))
 }
 
-/** Trouble first, then managers. */
+/** Trouble first, then drained and paused nodes, then managers. */
 export function sortedNodes(nodes: readonly NodeRow[], problems: readonly ProblemRow[]): NodeRow[] {
   const ranks = ranksOf(problems)
   const rankOf = ({ id }: NodeRow): number => ranks.get(id) ?? problems.length
@@ -74,6 +74,7 @@ export function sortedNodes(nodes: readonly NodeRow[], problems: readonly Proble
     (a, b) =>
       compareTones(nodeTone(a), nodeTone(b)) ||
       rankOf(a) - rankOf(b) ||
+      Number(a.availability === 'active') - Number(b.availability === 'active') ||
       Number(a.role === 'worker') - Number(b.role === 'worker') ||
       compareNames(a.name, b.name),
   )
