@@ -95,7 +95,7 @@ export function mayShow(word: string): (json: string) => boolean {
 
 /** A program writes a trace at once. These bounds keep indented output from becoming one endless trace. */
 const traceMax = { pauseMs: 1_000, lines: 500, chars: 1024 * 1024, messageLines: 30 }
-const errorName = /(?:Error|Exception)(?: \[\w+\])?:/
+export const errorName = /(?:Error|Exception)(?: \[\w+\])?:/
 const frame = /^(?:\t| {2}| ---|Caused by:|Stack trace:|stack backtrace:|#\d+ (?:\/|\{main|\[internal)|[}\]]$)/
 const ofPython = /^(?:Traceback \(most recent call last\)|During handling of the above|The above exception was)/
 const ofGo = /^(?:$|goroutine \d+ |created by |\[signal |\S+\(.*\)$)/

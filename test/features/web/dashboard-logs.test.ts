@@ -7,8 +7,9 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { specRows } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { logRows } from '../../../lib/features/web/dashboard/log-rows.js'
-import { entriesOf, lastLinesOf, trimLogWindow, withNewRows } from '../../../lib/features/web/dashboard/log-view.js'
+import { lastLinesOf, trimLogWindow, withNewRows } from '../../../lib/features/web/dashboard/log-view.js'
 import type { LogBatch, LogRow } from '../../../lib/features/web/dashboard/protocol.js'
+import { entriesOf } from '../../../lib/model/tasks/log-excerpt.js'
 import { jsonLine, plainText } from '../../../lib/model/tasks/log-text.js'
 import { LineMatcher, searchResultBuffer } from '../../../lib/protocol/contract/insight/log-search.js'
 import {
@@ -124,7 +125,7 @@ t.test('a search for the first or last line of an entry finds the entry that the
 
 t.test('the last lines of a crash name the error, however long its trace is', async (t) => {
   const texts = ['Error: no module', 'Require stack:', ...Array(80).fill('    at f'), 'bye']
-  t.match(lastLinesOf(texts.map((text) => rowOf(text))), { length: 12, 0: 'Error: no module', 6: '72 more lines', 11: 'bye' })
+  t.match(lastLinesOf(texts.map((text) => rowOf(text))), { length: 16, 0: 'Error: no module', 3: '68 more lines', 15: 'bye' })
 })
 
 t.test('plain text has no control code, and is the same for one line as for many', async (t) => {

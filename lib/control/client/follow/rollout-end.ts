@@ -5,6 +5,7 @@
 
 import { nanoid } from 'nanoid'
 import { SkeinError } from '../../../base/errors.js'
+import { type ExcerptLine, excerptOf, excerptSourceLines } from '../../../model/tasks/log-excerpt.js'
 import { isUnderWay, requestedVersionOf } from '../../../model/tasks/rollout.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -162,14 +163,15 @@ export async function lastOutput(caller: ControlCaller, task: Task | undefined):
 
 /** Never rejects. */
 export async function lastLines(caller: ControlCaller, task: string): Promise<readonly string[]> {
-  const lines: string[] = []
+  const lines: ExcerptLine[] = []
   try {
-    const request = { task, follow: false, tail: lastLinesMax }
-    for await (const { text } of caller.stream('logs', request, AbortSignal.timeout(linesWaitMs))) lines.push(text)
+    const request = { task, follow: false, tail: excerptSourceLines }
+    for await (const { stream, at, text } of caller.stream('logs', request, AbortSignal.timeout(linesWaitMs)))
+      lines.push({ stream, atMs: at.getTime(), text })
   } catch {
     // The lines only add detail to another error, which must not be hidden.
   }
-  return lines
+  return excerptOf(lines, lastLinesMax)
 }
 
 /** Replaces control characters, because the text ends up on terminals. */

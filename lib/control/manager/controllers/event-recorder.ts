@@ -4,6 +4,7 @@ import { settlesWithin } from '../../../base/pause.js'
 import { supports } from '../../../model/capabilities.js'
 import { type EventFacts, truncateEventText } from '../../../model/event.js'
 import { isUnready } from '../../../model/spec/health.js'
+import { type ExcerptLine, excerptOf, excerptSourceLines } from '../../../model/tasks/log-excerpt.js'
 import { type Task, taskId, wasDisplaced } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
@@ -140,15 +141,16 @@ export class EventRecorder {
     const { clock, agentLogs } = this.#deps
     const over = new AbortController()
     const signal = anySignal([over.signal, this.loop.signal])
-    const lines: string[] = []
+    const lines: ExcerptLine[] = []
     const read = async (node: string): Promise<void> => {
-      for await (const { text } of agentLogs(node, taskId(task), { follow: false, tail: linesMax }, signal)) {
-        if (signal.aborted || lines.push(truncateEventText(text)) === linesMax) return
+      const request = { follow: false, tail: excerptSourceLines }
+      for await (const { stream, at, text } of agentLogs(node, taskId(task), request, signal)) {
+        if (signal.aborted || lines.push({ stream, atMs: at.getTime(), text: truncateEventText(text) }) === request.tail) return
       }
     }
     if (task.node !== undefined) await settlesWithin(read(task.node), clock, linesWithinMs)
     over.abort()
-    return lines
+    return excerptOf(lines, linesMax)
   }
 
   /** Does not retry, because a command with an unknown outcome would record its events twice. */

@@ -1,8 +1,8 @@
 /**
- * Helpers for the dashboard's log viewer in the browser. They keep a bounded window of lines in memory, and group stack traces
- * with the line that they belong to.
+ * Helpers for the dashboard's log viewer in the browser. They keep a bounded window of lines in memory, and shorten a failed
+ * task's log for its alert.
  */
-import { TraceFinder } from '../../../model/tasks/log-text.js'
+import { excerptOf } from '../../../model/tasks/log-excerpt.js'
 import type { LogRow, StatusTone } from './protocol.js'
 
 /** All lines between two times, oldest first. */
@@ -51,38 +51,12 @@ export function indexOf(rows: readonly LogRow[], row: LogRow | undefined): numbe
   return positions.find((position) => position >= 0) ?? rows.length - 1
 }
 
-/** Groups each line with its stack trace, which lines of other tasks may have interrupted. */
-export function entriesOf(rows: readonly LogRow[]): LogRow[][] {
-  const entries: LogRow[][] = []
-  const streams = new Map<string, { readonly finder: TraceFinder; readonly entries: LogRow[][] }>()
-  for (const row of rows) {
-    const stream = streams.get(streamOf(row)) ?? { finder: new TraceFinder(), entries: [] }
-    streams.set(streamOf(row), stream)
-    // The number of this stream's preceding lines that belong to the same stack trace as this one. Their entries are merged.
-    const reach = stream.finder.reach(row.text, row.atMs)
-    let entry = [row]
-    entries.push(entry)
-    while (entry.length <= reach) {
-      const later = entry.splice(0)
-      entry = stream.entries.pop() as LogRow[]
-      entry.push(...later)
-    }
-    stream.entries.push(entry)
-  }
-  return entries.filter(({ length }) => length > 0)
-}
-
-/** Limits for the log excerpt in an alert. A stack trace names its error at its start or its end, so its middle is left out. */
-const lastMax = { lines: 16, chars: 500, traceStart: 6, traceEnd: 4 }
+/** Limits for the log excerpt in an alert. */
+const lastMax = { lines: 16, chars: 500 }
 
 export function lastLinesOf(rows: readonly LogRow[]): string[] {
-  const { lines, chars, traceStart, traceEnd } = lastMax
-  const shortened = entriesOf(rows).flatMap((entry) => {
-    const texts = entry.map(({ text }) => (text.length > chars ? `${text.slice(0, chars)}…` : text))
-    const middle = texts.length - traceStart - traceEnd
-    return middle > 1 ? texts.toSpliced(traceStart, middle, `    … ${middle} more lines`) : texts
-  })
-  return shortened.slice(-lines)
+  const { lines, chars } = lastMax
+  return excerptOf(rows, lines).map((text) => (text.length > chars ? `${text.slice(0, chars)}…` : text))
 }
 
 /** A short hash (FNV-1a) that identifies a line in a URL, among others with the same timestamp. */

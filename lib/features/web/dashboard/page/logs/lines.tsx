@@ -4,7 +4,8 @@
  */
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { entriesOf, indexOf } from '../../log-view.js'
+import { entriesOf } from '../../../../../model/tasks/log-excerpt.js'
+import { indexOf } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { Line, type LineContext } from './line.js'
 import type { LogReader } from './reader.js'
