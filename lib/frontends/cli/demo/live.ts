@@ -9,6 +9,7 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { DemoCluster } from './context.js'
 import { DemoFleet, type DemoPeer } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
+import { scaleOnceAvailable } from './scaling.js'
 import { bootstrapDemoCluster, deployWeb } from './scenario.js'
 import { type DemoProcess, drawDemoFrame, paint } from './screen.js'
 import { DemoTraffic, describeCounts } from './traffic.js'
@@ -131,11 +132,8 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending
     if (managers.filter((peer) => fleet.alive(peer)).length * 2 <= managers.length)
       print('scaling waits for a quorum: press r to revive a manager')
     scaling = scaling.then(async () => {
-      const { desired } = await cluster.services.get(service)
-      const replicas = Math.max(0, desired + step)
-      if (replicas === desired) return
-      await cluster.services.scale(service, replicas)
-      print(`scaled web to ${replicas}`)
+      const replicas = await scaleOnceAvailable(cluster.services, service, step, ending.signal)
+      if (replicas !== undefined) print(`scaled web to ${replicas}`)
     })
     const scaled = scaling
     scaling = scaling.catch(() => undefined) // the caller gets the error, and the next request still runs

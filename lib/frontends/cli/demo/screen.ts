@@ -1,5 +1,5 @@
 /** What the live demo shows, as plain lines that fit the terminal. Pure. */
-import pc from 'picocolors'
+import picocolors from 'picocolors'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
@@ -40,8 +40,12 @@ interface Quorum {
   readonly reachable: number
 }
 
-const keys = '[k] kill the leader  [w] kill a worker  [r] revive  [+] [-] scale  [u] update  [b] bad  [q] quit'
-const keysShort = 'kill [k] leader [w] worker; [r] revive [+] [-] [u] update [b] bad [q] quit'
+/** The longest that fits is shown. The last may be cut off, so it begins with the way out. */
+const keyLines = [
+  '[k] kill the leader  [w] kill a worker  [r] revive  [+] [-] scale  [u] update  [b] bad  [q] quit',
+  'kill [k] leader [w] worker; [r] revive [+] [-] [u] update [b] bad [q] quit',
+  '[q]uit [k]ill [w]orker [r]evive [+] [-] [u]pdate [b]ad',
+]
 /** A narrower terminal omits the ROLE column. The node names show the role too. */
 const roleWidthMin = 90
 const eventsMax = 8
@@ -62,16 +66,16 @@ export function drawDemoFrame(frame: DemoFrame): readonly string[] {
   const events = frame.events
     .slice(frame.events.length - Math.min(eventCount, frame.events.length))
     .map(({ atMs, text }) => ` ${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}`)
-  const foot = keys.length < width ? keys : keysShort
+  const foot = keyLines.find(({ length }) => length < width) ?? keyLines.at(-1)
   const lines = [headline(frame), frame.requests ?? '', ...both, '', ...events, '', ` ${foot}`]
   return lines.slice(0, height).map((line) => line.slice(0, width))
 }
 
 /** Rewrites the screen in place; the state is in the text, colour only helps. */
-export function paint(lines: readonly string[]): string {
+export function paint(lines: readonly string[], pc = picocolors.createColors(picocolors.isColorSupported)): string {
   const coloured = lines.map((line, at) =>
     at === 0
-      ? pc.bold(line)
+      ? pc.bold(line.replace(/no leader.*/, pc.red('$&')))
       : line
           .replace('★ leader', pc.green('★ leader'))
           .replace(/\b(dead|lost)\b/g, pc.red('$1'))
@@ -80,12 +84,13 @@ export function paint(lines: readonly string[]): string {
   return `\u001b[H${coloured.map((line) => `${line}\u001b[K`).join('\n')}\u001b[J`
 }
 
-function headline({ status, processes }: DemoFrame): string {
+function headline({ status, processes, width }: DemoFrame): string {
   const managers = processes.filter(({ role }) => role === 'manager').length
   const cluster = status === undefined ? 'bootstrapping a cluster' : `cluster ${status.cluster.slice(0, 4)}…`
   const head = `skein demo · ${cluster} · ${managers} managers, ${processes.length - managers} workers`
   if (status === undefined || !status.stale) return head
-  return `${head} · no leader: ${status.quorum.reachable} of ${status.quorum.voters} managers`
+  const alarm = ` · no leader: ${status.quorum.reachable} of ${status.quorum.voters} managers`
+  return (head.length + alarm.length > width ? 'skein demo' : head) + alarm
 }
 
 function nodeLines({ processes, nodes, status, width }: DemoFrame): readonly string[] {

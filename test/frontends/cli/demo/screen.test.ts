@@ -1,6 +1,7 @@
 /** Tests how `skein demo` renders its terminal screen: tables of nodes and tasks, recent events and keyboard shortcuts. */
+import pc from 'picocolors'
 import t from 'tap'
-import { type DemoFrame, type DemoProcess, drawDemoFrame } from '../../../../lib/frontends/cli/demo/screen.js'
+import { type DemoFrame, type DemoProcess, drawDemoFrame, paint } from '../../../../lib/frontends/cli/demo/screen.js'
 import type { Node } from '../../../../lib/protocol/contract/nodes.js'
 import type { Task } from '../../../../lib/protocol/contract/tasks.js'
 
@@ -118,4 +119,14 @@ t.test("a dead peer's task is lost, although its record still says running", asy
   const lines = drawDemoFrame(frameOf({ processes, tasks: [task(1), task(2, { nodeName: 'm2' })] }))
   t.match(lines[3], /demo_web\.1 +m1 +lost +–$/)
   t.match(lines[4], /demo_web\.2 +m2 +running +4s$/)
+})
+
+t.test('a narrow terminal still shows how to quit, and a missing leader in red', async (t) => {
+  const status = { cluster: 'abcdefghijkl', term: 7, stale: true, quorum: { voters: 3, reachable: 1 } }
+  const colours = pc.createColors(true)
+  for (const width of [40, 60, 74, 75, 80, 100]) {
+    const screen = paint(drawDemoFrame(frameOf({ width, status })), colours)
+    t.match(screen, /\[q\](?: q)?uit/, `${width} columns`)
+    t.match(screen, colours.red('no leader: 1 of 3 managers'), `${width} columns`)
+  }
 })
