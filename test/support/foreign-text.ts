@@ -14,6 +14,7 @@ export const foreignText = {
     'features/stacks/run/open-release.ts': 1,
     'features/volumes/transfers/data-hints.ts': 1,
     'frontends/cli/commands/stacks/stack-history.ts': 1,
+    'frontends/cli/demo/screen.ts': 1,
     'frontends/cli/print/grade-text.ts': 1,
     'frontends/servers/remove-plan.ts': 1,
     'model/option-warnings.ts': 1, // logs each warning once
@@ -70,7 +71,7 @@ export const foreignText = {
     'base/storage/disk-full.ts': 1,
     'base/storage/level-storage.ts': 2,
     'features/stacks/compose/source/source.ts': 1,
-    'frontends/cli/hints.ts': 3,
+    'frontends/cli/hints.ts': 4,
     'frontends/cli/program.ts': 1,
     'frontends/cli/run.ts': 1,
     'frontends/docker-api/http/body.ts': 1,

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import { alternativeTo } from './commands/compose/alternatives.js'
+import { alternativeToFlag, pickFields } from './flag-alternatives.js'
 
 /** Each key lists the ways to type something. The longest match wins. A test parses every suggestion. */
 export const commandEquivalents: Readonly<Record<string, readonly string[]>> = {
@@ -41,6 +42,7 @@ export const commandEquivalents: Readonly<Record<string, readonly string[]>> = {
   'apply, stack up': ['deploy', 'stack deploy -c FILE STACK'],
   'up -d, up --detach, up --build, up -f': ['compose up -d', 'deploy'],
   'stack down, down ARGUMENT, down -v, down --volumes, down --remove-orphans': ['compose down', 'stack rm STACK'],
+  'job run JOB ARGUMENT, job create': ['service run SERVICE -- COMMAND', 'service create --mode replicated-job -- COMMAND'],
   'container run': ['run IMAGE'],
   diff: ['stack plan STACK'],
   swarm: ['up', 'invite worker'],
@@ -71,14 +73,6 @@ const synonyms: ReadonlyMap<string, string> = new Map([
   ['describe', 'inspect'],
 ])
 
-const options: ReadonlyMap<string, string> = new Map([
-  ['--availability', 'Use skein node drain, pause or activate.'],
-  ['--env-remove', 'Did you mean --env-rm?'],
-  ['--restart', 'Did you mean --restart-condition?'],
-  ['--with-registry-auth', 'Use skein registry login, which stores the credentials for the whole cluster.'],
-  ['--filter', 'Use --format json, and filter the output with a tool such as jq.'],
-])
-
 /** The last command that the parser recognised, and its path. */
 function deepestCommand(command: Command, path: readonly string[] = []): { command: Command; path: readonly string[] } {
   const next = subcommandOf(command, command.args[0])
@@ -93,11 +87,14 @@ function subcommandOf(command: Command, word = ''): Command | undefined {
 export function hintFor(program: Command, message: string): string | undefined {
   const { command, path } = deepestCommand(program)
   const find = (...words: readonly string[]) => commands.get([...path, ...words].join(' '))
-  if (message.startsWith('error: too many arguments')) return suggest(find('ARGUMENT'))
+  if (message.startsWith('error: too many arguments'))
+    return suggest(find(...command.registeredArguments.map((each) => each.name().toUpperCase()), 'ARGUMENT'))
+  // Docker's `--format` takes a Go template.
+  if (/^error: option '--format\b.*\{\{/.test(message)) return pickFields
   const [, kind, word = ''] = /^error: unknown (command|option) '([^'=]*)/.exec(message) ?? []
   if (path[0] === 'compose') return alternativeTo(path[1], /^error: option '--timeout/.test(message) ? '--timeout' : word)
   if (kind === undefined) return undefined
-  if (kind === 'option') return options.get(word) ?? suggest(find(word))
+  if (kind === 'option') return suggest(find(word)) ?? alternativeToFlag(path, word)
   const synonym = subcommandOf(command, synonyms.get(word))
   if (synonym !== undefined) return suggest([[...path, synonym.name()].join(' ')])
   // Another tool's flags may precede its subcommand. `container logs` means the same as `logs`.

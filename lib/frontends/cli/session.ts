@@ -238,12 +238,14 @@ async function controlUrl(deps: CliDeps, options: SessionFlags): Promise<{ reado
   try {
     text = await readFile(file, 'utf8')
   } catch (error) {
-    const missing = codeOf(error) === 'ENOENT'
-    const reason = missing ? 'no peer runs there, or a passphrase keeps its key off the disk' : messageOf(error)
+    const isMissing = codeOf(error) === 'ENOENT'
+    // A peer with a passphrase may write no control file. Only a directory that exists can belong to one.
+    const orHidden = existsSync(dir) ? ', or a passphrase keeps its key off the disk' : ''
+    const reason = isMissing ? `no peer runs in ${dir}${orHidden}` : `${file} cannot be read: ${messageOf(error)}`
     const hint = `${localHint(dir, error)}, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir`
     throw new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
-      `no cluster to talk to: ${file}: ${reason}; ${hint}`,
+      `no cluster to talk to: ${hint} (${reason})`,
       { option: 'connect' },
       { cause: error },
     )
@@ -259,7 +261,7 @@ async function controlUrl(deps: CliDeps, options: SessionFlags): Promise<{ reado
  * a second cluster. sudo drops SKEIN_DIR, so the advice uses `--dir`.
  */
 function localHint(dir: string, error: unknown): string {
-  if (codeOf(error) === 'EACCES') return `it belongs to another user, so run sudo skein … --dir ${dir}`
+  if (codeOf(error) === 'EACCES') return `the peer belongs to another user, so run sudo skein … --dir ${dir}`
   if (!existsSync(installedDir)) return 'start one with `skein up`'
   if (dir === installedDir) return 'start the installed peer with sudo systemctl start and the name of its unit'
   return `connect to the peer that is installed on this machine with sudo skein … --dir ${installedDir}`

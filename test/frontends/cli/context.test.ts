@@ -52,7 +52,7 @@ t.test('flags win over variables, and variables over the context in use', async 
     t.strictSame([got.urls, got.namespaces], [[url], namespaces], flags + JSON.stringify(env))
   }
   for (const got of [await runCommand('service ls --dir x'), await runCommand('service ls', { SKEIN_DIR: 'x' })])
-    t.match(got, { text: /x\/control.json/ })
+    t.match(got, { text: /no peer runs in \S+\/x\)/ })
 })
 
 t.test('bad input changes nothing, and no error shows a key', async (t) => {

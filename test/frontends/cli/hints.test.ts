@@ -3,6 +3,7 @@
  * CLI against a fake cluster and returns the exit code, which is 2 for a usage error.
  */
 import t from 'tap'
+import { flagAlternatives } from '../../../lib/frontends/cli/flag-alternatives.js'
 import { commandEquivalents } from '../../../lib/frontends/cli/hints.js'
 import { buildProgram } from '../../../lib/frontends/cli/program.js'
 import { fakeDeps, run } from './fake-deps.js'
@@ -69,4 +70,44 @@ t.test('skein down without a peer points to skein stack rm', async (t) => {
   const deps = fakeDeps({ cwd: t.testdir(), env: {} })
   t.equal(await run(deps, 'down'), 1)
   t.match(deps.err(), /ERR_SKEIN_DIR_UNUSABLE.*`skein stack rm STACK`/)
+})
+
+t.test("every one of Docker's flags in the table is a usage error that names the alternative", async (t) => {
+  const examples: Record<string, string> = {
+    '*': 'status',
+    'ls, ps, services': 'service ps web, node ls, stack services shop',
+    inspect: 'service inspect web, node inspect m1',
+    logs: 'service logs web, task logs web.1',
+    'rm, revoke': 'network rm front, access revoke ci',
+  }
+  const program = await buildProgram(fakeDeps(), () => undefined)
+  for (const [scope, flags] of Object.entries(flagAlternatives))
+    for (const [keys, advice] of Object.entries(flags))
+      for (const line of (examples[scope] ?? scope).split(', ')) {
+        for (const flag of keys.split(', ')) {
+          const deps = fakeDeps()
+          t.match([await run(deps, `${line} ${flag}`), deps.err()], [2, `has no ${flag}; ${advice}`], `${line} ${flag}`)
+        }
+        const command = line.split(' ').reduce((at, word) => at.commands.find((each) => each.name() === word) ?? at, program)
+        for (const [, flag] of advice.matchAll(/`(--[a-z-]+)/g))
+          t.ok(
+            command.options.some(({ long }) => long === flag),
+            `${line} has ${flag}`,
+          )
+      }
+})
+
+t.test("Docker's habits get advice in whole command lines", async (t) => {
+  const cases = {
+    'run --rm -it alpine sh': 'service run SERVICE -- COMMAND',
+    'run -dit alpine': 'task exec -it',
+    'run --memory=1g alpine': '--limit-memory',
+    'service ls --format {{.Name}}': '--format json',
+    'job run -- node migrate.js up': 'service run SERVICE -- COMMAND',
+    'job run web -- node migrate.js': 'service run SERVICE -- COMMAND',
+  }
+  for (const [line, advice] of Object.entries(cases)) {
+    const deps = fakeDeps()
+    t.match([await run(deps, line), deps.err()], [2, advice], line)
+  }
 })

@@ -66,8 +66,8 @@ t.test('Docker commands and flags either work or get a hint at their equivalent'
   const cases: readonly (readonly [line: string, message: RegExp])[] = [
     ['stop web', /unknown command 'stop'[\s\S]*Did you mean `skein service stop SERVICE`/],
     ['kv delete a', /Did you mean `skein kv rm`/],
-    ['service create --restart always -- x', /unknown option '--restart'[\s\S]*Did you mean --restart-condition/],
-    ['service update web --env-remove=A', /Did you mean --env-rm/],
+    ['service create --restart always -- x', /unknown option '--restart'[\s\S]*use `--restart-condition any`/],
+    ['service update web --env-remove=A', /use `--env-rm KEY`/],
   ]
   for (const [line, message] of cases) {
     const deps = fakeDeps()
@@ -150,7 +150,7 @@ t.test('with no cluster to connect to, the error lists the ways to specify one',
   t.equal(await run(none, 'node ls'), 2)
   t.match(
     none.err(),
-    /ERR_SKEIN_INVALID_OPTION: no cluster to talk to: .*\.skein\/control\.json: no peer runs there, or a passphrase keeps its key off the disk; .*skein up.*--connect.*SKEIN_CONNECT.*--dir/,
+    /ERR_SKEIN_INVALID_OPTION: no cluster to talk to: start one with `skein up`.*--connect.*SKEIN_CONNECT.*--dir \(no peer runs in \S+\.skein\)/,
   )
   const bad = fakeDeps({ cwd, env: {} })
   t.equal(await run(bad, 'node ls --dir bad'), 1)
