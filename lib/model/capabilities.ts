@@ -165,6 +165,7 @@ export const capabilities = {
   undoneBuilds: { level: 10, description: 'rollbacks that outlast any number of deploys without a build' },
   restartsInPlace: { level: 10, description: 'restarts that keep the container of a routed service in Compose mode' },
   containerSignals: { level: 10, description: '`skein compose kill` and `top`' },
+  failedWorkingDirs: { level: 10, description: 'the working directory of a failed process' },
   unnamedVolumes: { level: 10, description: "warnings about data in Docker Compose's unnamed volumes" },
 } as const satisfies Record<string, CapabilityRow>
 

@@ -20,7 +20,7 @@ import { progressOf, warnIfOnlyAwaited } from './follow/converge.js'
 import { goalUnlessStopped, kindOfWrite, type ServiceChangeKind } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
 import { changedSpec, checkChange, updateService } from './update-service.js'
-import { unconfirmedRoutes } from './waiting/routes.js'
+import { trafficWarnings } from './waiting/routes.js'
 
 /** `Services` without its multi-step methods, which `workflowsOver` adds. */
 export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop'>
@@ -82,13 +82,8 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     if (o?.wait !== true) return written
     const service = { ...(await services.get(written.id, signalOf(o))), ...(written.warnings && { warnings: written.warnings }) }
     if (kind === 'scale') return service
-    const warning = await unconfirmedRoutes(
-      calls,
-      [service],
-      { ...signalOf(o), ...left() },
-      kind === 'restart' ? 'tasks' : 'routes',
-    )
-    if (warning !== undefined) warnings.ofResult(warning, 'network', o)
+    const found = await trafficWarnings(calls, [service], { ...signalOf(o), ...left() }, kind === 'restart' ? 'tasks' : 'routes')
+    for (const warning of found) warnings.ofResult(warning, 'network', o)
     if (kind === 'restart' || service.rollout?.phase !== 'pending') return service
     // A `pending` rollout has not run any task yet. If the service has been scaled up meanwhile, wait again, because its first
     // task may fail.

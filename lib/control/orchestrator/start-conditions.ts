@@ -14,7 +14,7 @@ import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
-import { taskText } from '../../model/tasks/task-status.js'
+import { taskFailureText, taskText } from '../../model/tasks/task-status.js'
 import { releaseBehind, releaseWriting } from '../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
@@ -218,7 +218,7 @@ function conditionGate(view: StoreView, other: Service, condition: Required<Depe
     return { state: 'wait', reason: `waits for ${name}, which is stopped`, isStuck: true }
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
-  if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${taskText(task)}`, task }
+  if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${taskFailureText(task)}`, task }
   if (run.overdue !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${run.overdue.why}` }
   if (condition === 'service_completed_successfully' && run.spec.restart.when === 'any') {
     return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }

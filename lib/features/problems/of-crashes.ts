@@ -16,7 +16,7 @@ import { isCurrent } from '../../control/orchestrator/index.js'
 import { formatRoundedDuration } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { ranAtMostMs, settledMs, type Task, taskId } from '../../model/tasks/task.js'
-import { hasReason, taskText } from '../../model/tasks/task-status.js'
+import { hasReason, taskFailureText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { hasCrashed, isServer, slotsRead } from './slot-problems.js'
@@ -35,7 +35,7 @@ export function crashLoopProblem({ view, nowMs }: ProblemContext, service: Servi
     kind: 'tasks',
     severity: 'warning',
     title: `${qualifiedName(service, spec.name)} crashes repeatedly`,
-    detail: `${count}, most recently ${formatRoundedDuration(nowMs - last.observedAtMs)} ago: ${taskText(last)}`,
+    detail: `${count}, most recently ${formatRoundedDuration(nowMs - last.observedAtMs)} ago: ${taskFailureText(last)}`,
     remedy: `read its output with skein task logs ${taskId(last)}; a new version or skein service restart ${spec.name} resets the count`,
     scope: namespaceOf(service),
     service: id,

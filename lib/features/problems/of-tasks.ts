@@ -24,7 +24,7 @@ import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
-import { hasReason, taskText } from '../../model/tasks/task-status.js'
+import { hasReason, taskFailureText, taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
@@ -194,11 +194,11 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotP
   const logs = `read its output with skein task logs ${taskId(task)}`
   if (kind === 'exhausted') {
     const remedy = `${logs}; fix the cause, then run skein service restart ${service}`
-    return { reason: `${name} failed${where} and is not restarted: ${taskText(task)}`, remedy, ways: '' }
+    return { reason: `${name} failed${where} and is not restarted: ${taskFailureText(task)}`, remedy, ways: '' }
   }
   if (kind === 'failing' || kind === 'looping')
     return {
-      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : task.observed === 'complete' ? 'stopped' : 'failed'}${where}: ${task.observed === 'complete' ? completionText(task) : taskText(task)}`,
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : task.observed === 'complete' ? 'stopped' : 'failed'}${where}: ${task.observed === 'complete' ? completionText(task) : taskFailureText(task)}`,
       remedy: task.observed === 'rejected' ? `it never ran, so fix this cause; skein task why ${name} shows details` : logs,
       ways: '',
     }

@@ -8,7 +8,7 @@ import { array, integer, number, object, oneOf, optional, type Reader, string } 
 import { detailedTaskCodes, plainTaskCodes, type TaskReason } from './task.js'
 
 /** `before` is set if the task exited before it first passed its health check or its ready check. */
-const plain = { code: string, before: optional(oneOf('healthy', 'ready')) }
+const plain = { code: string, before: optional(oneOf('healthy', 'ready')), workingDir: optional(string) }
 const detailed = { ...plain, detail: string }
 
 const readers = new Map<unknown, Reader<object>>([

@@ -68,9 +68,10 @@ export const detailedTaskCodes = [
 
 /**
  * Why a task is in its state. Test `code`; `detail` is text for people. Later releases may add codes, which this release reports
- * as `unknown`. `before` is set if the task exited before it first passed its health check or its ready check.
+ * as `unknown`. `before` is set if the task exited before it first passed its health check or its ready check. `workingDir`
+ * is where a failed process ran.
  */
-export type TaskReason = { readonly detail?: string; readonly before?: 'healthy' | 'ready' } & (
+export type TaskReason = { readonly detail?: string; readonly before?: 'healthy' | 'ready'; readonly workingDir?: string } & (
   | { readonly code: (typeof plainTaskCodes)[number] }
   | { readonly code: (typeof detailedTaskCodes)[number]; readonly detail: string }
   | { readonly code: 'unschedulable'; readonly obstacles: readonly PlacementObstacle[]; readonly detail: string }

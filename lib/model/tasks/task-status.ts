@@ -55,6 +55,20 @@ export function taskText(task: TaskWithReason): string {
   return describeTaskReason(taskReason(task))
 }
 
+/** For example ` (working directory /srv/app)`, to follow the reason of a failed process. Empty for any other task. */
+export function workingDirNote({ reason }: Pick<TaskStatus, 'reason'>, advice = ''): string {
+  return reason?.workingDir === undefined ? '' : ` (working directory ${reason.workingDir}${advice})`
+}
+
+/** Like `taskText`, with the working directory of a failed process. */
+export function taskFailureText(task: TaskWithReason): string {
+  return taskText(task) + workingDirNote(task)
+}
+
+export function withoutWorkingDir({ workingDir: _, ...reason }: TaskReason): TaskReason {
+  return reason
+}
+
 /** Validates and truncates what a worker of any release has reported. */
 export function reportedStatus(report: {
   readonly state: string
@@ -66,7 +80,10 @@ export function reportedStatus(report: {
   const reason = readTaskReason(report.reason, message)
   // Only the leader gives these reasons, and their fields have no size limit.
   if (reason.code === 'unschedulable' || reason.code === 'waiting-for-data') return { message }
-  const status = taskStatus(reason, storedCharsMax)
+  const status = taskStatus(
+    (reason.workingDir ?? '').length > storedCharsMax ? withoutWorkingDir(reason) : reason,
+    storedCharsMax,
+  )
   if (reason.code !== 'unknown' || report.state !== 'running') return status
   // Older managers and clients read only the text, and must not count the task as healthy either.
   return { ...status, message: taskStatus({ code: 'health-check-failing', detail: reason.detail }, storedCharsMax).message }

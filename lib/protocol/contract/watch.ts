@@ -105,6 +105,8 @@ export interface Progress {
   readonly startFailure?: string
   /** With `startFailure`, the last output of the first task that has crashed. @since 0.9.0 */
   readonly crashOutput?: readonly string[]
+  /** `startFailure` says more than the slots do, such as a working directory, or what to do. @since 0.10.0 */
+  readonly hasAdvice?: true
   /** The state of each slot, with its node and the reason for the state. */
   readonly slots: readonly {
     /** The slot's number. */

@@ -98,7 +98,9 @@ export class UnitLifecycle {
   /** Checks a result of `wait`. Without an exit code the program may still run, so the unit is stopped. */
   async ended(result: UnitEnd): Promise<TaskEnd> {
     if (exitCodeOf(result) === undefined) await this.cleanUp()
-    return endOf(result)
+    const [end, workingDir] = [endOf(result), this.unit.workingDir]
+    if (end.code === 0 || typeof workingDir !== 'string') return end
+    return { ...end, reason: { ...(end.reason ?? { code: 'exited', exitCode: end.code }), workingDir } }
   }
 
   /** @throws what `unit.stop` throws, or ERR_SKEIN_ABORTED once the agent no longer waits */

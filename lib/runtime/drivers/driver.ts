@@ -137,6 +137,8 @@ export interface Unit {
    * @internal
    */
   readonly isSelfSupervised?: true
+  /** Where a process runs. The reason of its failure names it. @internal */
+  readonly workingDir?: string
   /**
    * Resolves when the task runs. An error makes the task `failed`.
    * @param signal Aborts when the task is no longer wanted. Check it after each `await`, and reject instead of launching the task.

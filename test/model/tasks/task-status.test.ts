@@ -17,8 +17,8 @@ async function runningTask(level: number) {
   await submit(found, ...node('node00000001'), ...service('service00001', 'web', 1), { op: 'cluster.level', level })
   await submit({ op: 'node.status', id: 'node00000001', state: 'ready', message: 'ready' })
   await submit({ op: 'tasks.assign', tasks: [1], nodes: ['node00000001'] })
-  const report = async (status: TaskStatus) => {
-    await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'running', ...status }] })
+  const report = async (status: TaskStatus, state: Task['observed'] = 'running') => {
+    await submit({ op: 'tasks.observe', updates: [{ task: 1, state, ...status }] })
     return store.view().task(1) as Task
   }
   await report(taskStatus({ code: 'started' }))
@@ -44,6 +44,13 @@ t.test('at level 6 an entry applies as on a manager that knows no reasons', asyn
   t.equal((await report(reworded)).message, 'started')
   const task = await report(taskStatus(reworded.reason))
   t.same([isFailing(task), 'reason' in task], [true, false])
+})
+
+t.test("a failed process's working directory is stored from level 10 on", async (t) => {
+  const reason = { code: 'exited', exitCode: 1 } as const
+  const status = reportedStatus({ state: 'failed', ...taskStatus({ ...reason, workingDir: '/srv' }) })
+  t.strictSame((await (await runningTask(9)).report(status, 'failed')).reason, reason)
+  t.strictSame((await (await runningTask(10)).report(status, 'failed')).reason, { ...reason, workingDir: '/srv' })
 })
 
 t.test("a newer worker's reason is shown by its text, and is not healthy", async (t) => {

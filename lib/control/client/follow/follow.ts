@@ -30,6 +30,7 @@ import {
   notConvergedText,
   type ProgressCheck,
   progressOfShutdown,
+  repeatedExit,
   stillRunningText,
   trialLeftMs,
   trialMs,
@@ -38,7 +39,7 @@ import {
 import { isAtWork } from './progress-modes.js'
 import { lastLines, lastOutput } from './rollout-end.js'
 import { evaluateService, type ServiceObservation } from './service-observation.js'
-import { startFailureOf } from './start-failure.js'
+import { hasStartAdvice, startFailureOf } from './start-failure.js'
 import { evaluateStopGoal } from './stop-wait.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
@@ -345,6 +346,7 @@ class GoalTracker {
       ...checked.progress,
       ...(reason && { reason }),
       ...(startFailure && { startFailure }),
+      ...(keepsWaiting && hasStartAdvice(service, items) && { hasAdvice: true as const }),
       ...(crashOutput.length > 0 && { crashOutput }),
     }
     const explained = reason === undefined ? service : { why: reason, ...service }
@@ -356,12 +358,9 @@ class GoalTracker {
       monitorMs: periodMs,
       failure,
       describe: async (afterMs) => {
+        const explaining = lastFailure(service, items) ?? items.find(isUnproven) ?? repeatedExit(service, items)
         const message = notConvergedText(explained, items, progress, this.#timeoutMs ?? afterMs, stale)
-        return notConverged(
-          `${message}${await lastOutput(this.#caller, lastFailure(service, items) ?? items.find(isUnproven))}`,
-          service.name,
-          progress,
-        )
+        return notConverged(`${message}${await lastOutput(this.#caller, explaining)}`, service.name, progress)
       },
     }
   }

@@ -12,13 +12,17 @@ import { awaitsReport, gapOf, isOpen, type NodeReports, unobservedText } from '.
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import { isPeriodic, lastSuccessIn } from '../../../model/tasks/short-runs.js'
 import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
-import { hasReason } from '../../../model/tasks/task-status.js'
+import { hasReason, workingDirNote } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
 
 /** The default trial period: a new task counts as successful once it has run this long. */
 export const trialMs = testMonitorMs ?? defaultMonitorMs
+
+const exitLoopAdvice =
+  'a server must stay in the foreground; to run it once, make it a job (--mode replicated-job) or set its restart condition to ' +
+  'on-failure; to repeat it, give it a schedule (--schedule) or a restart delay of at least a minute'
 
 export interface ProgressCheck {
   readonly progress: Progress
@@ -123,7 +127,7 @@ export function unobservedReason(
 
 export function exhaustedError(service: Service, failed: Task, tail = ''): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {
   const attempts = service.spec.restart?.when === 'none' ? ', which is never restarted' : ' after its restart attempts'
-  const message = `${service.name}: gave up on ${failed.name}${attempts}; last: ${failed.why}${tail}`
+  const message = `${service.name}: gave up on ${failed.name}${attempts}; last: ${failed.why}${whereItRan(service, failed)}${tail}`
   return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', message, { task: failed })
 }
 
@@ -142,7 +146,7 @@ export function notConvergedText(
     newest.find(isFailing)
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const blocked = older.find((task) => hasReason(task, 'update-blocked'))
-  const failed = lastFailure(service, tasks)
+  const failed = lastFailure(service, tasks) ?? repeatedExit(service, tasks)
   const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
   return (
     `${service.name}: ${running} of ${desired} tasks are running and up to date after ${Math.round(timeoutMs)} ms` +
@@ -152,7 +156,7 @@ export function notConvergedText(
     (service.why === undefined ? '' : `; ${service.why}`) +
     (blocked === undefined ? '' : `; ${blocked.name} is ${blocked.why}`) +
     (waiting === undefined || isRetrying(waiting, failed) ? '' : `; ${waitingText(waiting)}`) +
-    (failed === undefined ? '' : `; ${failureText(failed)}${logsHint(failed)}`) +
+    (failed === undefined ? '' : `; ${failureText(service, failed)}${logsHint(failed)}`) +
     (ending.length === 0 ? '' : `; ${stillRunningText(ending)}`)
   )
 }
@@ -231,12 +235,35 @@ function hasGivenUp({ specVersion }: Service, task: Task): boolean {
 /** A service in a crash loop shows running tasks most of the time, so only its last failure explains the problem. */
 export function lastFailure({ specVersion }: Service, tasks: readonly Task[]): Task | undefined {
   const ofNow = tasks.filter((task) => task.specVersion === specVersion)
-  const failed = ofNow.filter(({ observed }) => observed === 'failed' || observed === 'rejected')
-  return failed.sort((a, b) => a.updatedAt.getTime() - b.updatedAt.getTime()).at(-1)
+  return newestOf(ofNow.filter(({ observed }) => observed === 'failed' || observed === 'rejected'))
 }
 
-export function failureText({ name, nodeName, observed, why }: Task): string {
-  return `${name} ${observed === 'rejected' ? 'cannot start' : 'failed'}${nodeName === undefined ? '' : ` on ${nodeName}`}: ${why}`
+export function failureText(service: Service, task: Task): string {
+  const { name, nodeName, observed, why } = task
+  if (observed === 'complete') return `${name} keeps exiting with code 0, and is restarted each time; ${exitLoopAdvice}`
+  const where = nodeName === undefined ? '' : ` on ${nodeName}`
+  return `${name} ${observed === 'rejected' ? 'cannot start' : 'failed'}${where}: ${why}${whereItRan(service, task)}`
+}
+
+/** A process runs in its peer's directory by default, and not in that of the person who deploys it. */
+export function whereItRan({ spec }: Service, task: Task): string {
+  if (task.reason?.workingDir === undefined) return ''
+  const isDefault = (spec.task.workingDir ?? spec.task.files) === undefined
+  return workingDirNote(task, isDefault ? ", which is the peer's; set another with -w, working_dir or task.workingDir" : '')
+}
+
+/** The newest run of a replica that should keep running, if it and the run before it have exited with 0. */
+export function repeatedExit({ spec, specVersion, job }: Service, tasks: readonly Task[]): Task | undefined {
+  if (job !== undefined || (spec.restart?.when ?? 'any') !== 'any' || isPeriodic(spec)) return undefined
+  const completed = tasks.filter(
+    (task) => task.observed === 'complete' && task.specVersion === specVersion && task.desired !== 'remove',
+  )
+  const runs = new Set(completed.map(({ slot, generation }) => `${slot}.${generation}`))
+  return newestOf(completed.filter(({ slot, generation }) => runs.has(`${slot}.${generation - 1}`)))
+}
+
+function newestOf(tasks: readonly Task[]): Task | undefined {
+  return tasks.toSorted((a, b) => a.updatedAt.getTime() - b.updatedAt.getTime()).at(-1)
 }
 
 /** A rejected task never started, so it has no logs. */

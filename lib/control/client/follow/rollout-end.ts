@@ -11,7 +11,7 @@ import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { isHeldBack, promotionError } from './canary-wait.js'
-import { exhaustedError, type ProgressCheck } from './progress.js'
+import { exhaustedError, type ProgressCheck, whereItRan } from './progress.js'
 
 /** The number of log lines in an error. */
 const lastLinesMax = 20
@@ -122,14 +122,14 @@ async function failedRolloutError(
 /** The error for a run of a job that has failed or has reached its deadline. */
 export async function failedRunError(
   caller: ControlCaller,
-  { name }: Service,
+  service: Service,
   tasks: readonly Task[],
   { specVersion, why }: { readonly specVersion: number; readonly why?: string | undefined },
 ): Promise<SkeinError> {
   const ofRun = tasks.filter((task) => task.specVersion === specVersion).sort((a, b) => b.generation - a.generation)
   const task = ofRun.find(({ exhausted }) => exhausted) ?? ofRun.find(({ observed }) => observed !== 'complete')
-  const tail = await lastOutput(caller, task)
-  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${name}: the run failed: ${why}${tail}`, { task })
+  const tail = (task ? whereItRan(service, task) : '') + (await lastOutput(caller, task))
+  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${service.name}: the run failed: ${why}${tail}`, { task })
 }
 
 /** The error for a first version or a job whose dependency or pre-deploy task failed. Neither has a rollout to report that. */

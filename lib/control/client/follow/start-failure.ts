@@ -3,7 +3,7 @@
 import { taskReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { failureText, lastFailure, trialMs } from './progress.js'
+import { failureText, lastFailure, repeatedExit, trialMs } from './progress.js'
 
 /**
  * Returns undefined while the tasks are starting normally.
@@ -33,11 +33,19 @@ export function startFailureOf(
     service,
     wanted.filter((task) => !isHistory(task) && (!started.has(task.slot) || isRecent(task))),
   )
-  if (failed !== undefined) return failureText(failed)
+  if (failed !== undefined) return failureText(service, failed)
+  const exited = repeatedExit(service, wanted)
+  if (exited !== undefined && leaderMs !== undefined && leaderMs - exited.updatedAt.getTime() <= waitedMs)
+    return failureText(service, exited)
   // A task that is stopping may free what its replacement needs.
   if (tasks.some(({ desired, observed, away }) => desired !== 'running' && observed === 'running' && !away)) return undefined
   const unplaced = wanted.find(isUnschedulable)
   return unplaced && `${unplaced.name} cannot start: ${unplaced.why}`
+}
+
+/** True if the start failure says more than the states of the tasks do. */
+export function hasStartAdvice(service: Service, tasks: readonly Task[]): boolean {
+  return lastFailure(service, tasks)?.reason?.workingDir !== undefined || repeatedExit(service, tasks) !== undefined
 }
 
 function isUnschedulable(task: Task): boolean {

@@ -7,6 +7,7 @@ import { routesWaitMs } from '../../../protocol/contract/routes.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ClientCalls } from '../calls.js'
 import type { Workflow } from '../workflow.js'
+import { closedPortWarnings } from './closed-ports.js'
 
 /** A restart changes only tasks, so it has no routes to wait for. */
 type Changed = 'routes' | 'tasks'
@@ -17,8 +18,18 @@ const displayedNamesMax = 3
 
 /** Never rejects, because the deploy has succeeded. */
 export async function awaitRoutes(flow: Workflow, services: readonly Service[], changed?: Changed): Promise<void> {
-  const warning = await unconfirmedRoutes(flow.calls, services, flow.call, changed)
-  if (warning !== undefined) flow.warn('network', warning)
+  for (const warning of await trafficWarnings(flow.calls, services, flow.call, changed)) flow.warn('network', warning)
+}
+
+/** Waits for the routes, and resolves with the reasons why requests may still fail. Never rejects. */
+export async function trafficWarnings(
+  calls: Pick<ClientCalls, 'call'>,
+  services: readonly Service[],
+  o: Call,
+  changed?: Changed,
+): Promise<readonly string[]> {
+  const warnings = await Promise.all([unconfirmedRoutes(calls, services, o, changed), closedPortWarnings(calls, services, o)])
+  return warnings.flatMap((each) => each ?? [])
 }
 
 /**

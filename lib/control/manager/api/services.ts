@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { SkeinError } from '../../../base/errors.js'
+import { isOneOf, SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
 import { levelFor, supports } from '../../../model/capabilities.js'
 import { rejectAccidentalProcess } from '../../../model/spec/built-container.js'
@@ -52,6 +52,14 @@ import { type CommandWriter, callerName, stackOps, submissionOf } from './writer
 
 type ServiceMethod = Exclude<keyof typeof serviceMethods, 'services.ensure'>
 
+const conflictCodes = [
+  'ERR_SKEIN_ALREADY_EXISTS',
+  'ERR_SKEIN_PORT_IN_USE',
+  'ERR_SKEIN_OVER_QUOTA',
+  'ERR_SKEIN_TOO_LARGE',
+  'ERR_SKEIN_PRECONDITION',
+] as const
+
 export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<ServiceMethod> {
   const { store, endpoints } = deps
   // Calls into features, such as volumes, which the core may not import.
@@ -65,17 +73,23 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     'services.create': async ({ spec: inputSpec }, context) => {
       const id = idFrom(context.requestId)
       await pauseIfLarge(inputSpec)
-      const { spec, ops } = await prepareSpec(deps, { service: id, spec: newServiceSpec(inputSpec), context })
-      await pauseIfLarge(spec)
-      await submit(
-        [
-          { op: 'service.create', id, spec, ...inNamespace(context.namespace) },
-          ...hooks().opsAfterWrite(view(), context.namespace, id, spec),
-          ...ops,
-        ],
-        context,
-      )
-      return withWarnings(present(id, context), openPortWarnings(undefined, spec))
+      try {
+        const { spec, ops } = await prepareSpec(deps, { service: id, spec: newServiceSpec(inputSpec), context })
+        await pauseIfLarge(spec)
+        await submit(
+          [
+            { op: 'service.create', id, spec, ...inNamespace(context.namespace) },
+            ...hooks().opsAfterWrite(view(), context.namespace, id, spec),
+            ...ops,
+          ],
+          context,
+        )
+        return withWarnings(present(id, context), openPortWarnings(undefined, spec))
+      } catch (error) {
+        // Apply checks the name last, so a second create first competes with its namesake for ports, routes and quotas.
+        const namesake = isOneOf(error, conflictCodes) ? view().serviceByName(inputSpec.name, context.namespace) : undefined
+        throw namesake === undefined || namesake.id === id ? error : existsError(inputSpec.name)
+      }
     },
     'services.get': async ({ ref }, context) => {
       const record = find(ref, context)
@@ -304,4 +318,9 @@ function checkName(record: ServiceRecord, spec: ServiceSpec): void {
   if (spec.name === record.spec.name) return
   const message = `name: a service keeps its name (${record.spec.name}); create another and remove this one`
   throw new SkeinError('ERR_SKEIN_INVALID_SPEC', message, { path: 'name', got: spec.name })
+}
+
+function existsError(name: string): SkeinError {
+  const advice = `call services.ensure, which creates or updates it, or run skein service update ${name}, or choose another name`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service ${name} exists already; ${advice}`, { kind: 'service', name })
 }

@@ -8,7 +8,7 @@ import { isFailing } from '../../../model/spec/health.js'
 import { gapOf, withoutAssumptions } from '../../../model/tasks/reports.js'
 import { wasUnobserved } from '../../../model/tasks/rollout.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
-import { taskText } from '../../../model/tasks/task-status.js'
+import { taskFailureText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { MethodParams, StreamMethod } from '../../../protocol/contract/control.js'
 import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
@@ -255,7 +255,7 @@ function explainTask(view: StoreView, record: TaskRecord, deps: ControlDeps, pri
   const placement = record.observed === 'pending' ? deps.placement(record) : undefined
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
-  const reason = deps.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
+  const reason = deps.waitsFor(record) ?? (taskFailureText(task) || 'no reason recorded')
   const volumes = deps.features().offers.dataHint(record, reason)
   const queuePosition = record.observed === 'pending' ? deps.queuePosition(record) : undefined
   const line =

@@ -6,7 +6,7 @@ import { type EventFacts, truncateEventText } from '../../../model/event.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { type ExcerptLine, excerptOf, excerptSourceLines } from '../../../model/tasks/log-excerpt.js'
 import { type Task, taskId, wasDisplaced } from '../../../model/tasks/task.js'
-import { taskText } from '../../../model/tasks/task-status.js'
+import { taskFailureText } from '../../../model/tasks/task-status.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { RecordChange } from '../../../protocol/store/watch/changes.js'
@@ -118,7 +118,7 @@ export class EventRecorder {
     const describe = async (incident: Incident): Promise<EventFacts> => {
       const { task, movedFrom } = incident
       const node = this.#deps.store.view().node(task.node ?? '')
-      const state = node === undefined ? taskText(task) : `on ${node.name}: ${taskText(task)}`
+      const state = node === undefined ? taskFailureText(task) : `on ${node.name}: ${taskFailureText(task)}`
       const detail = truncateEventText(movedFrom === undefined ? state : `from ${movedFrom} to ${node?.name ?? task.node}`)
       return {
         kind: 'task',

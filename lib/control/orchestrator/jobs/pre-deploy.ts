@@ -12,7 +12,7 @@ import type { Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
 import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
-import { taskStatus, taskText } from '../../../model/tasks/task-status.js'
+import { taskFailureText, taskStatus } from '../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
 import { resolveIn } from '../../../protocol/store/resources/service/ops.js'
@@ -55,7 +55,7 @@ export function preDeployGate(view: StoreView, service: Service): StartGate {
   }
   const cancelled = cancellationOf(job)
   if (cancelled) return { state: 'failed', reason: cancelled.why ?? '' }
-  if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
+  if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskFailureText(failed)}`, task: failed }
   if (run?.succeeded.length) {
     const output = supports(view.cluster, 'preDeployOutput') && { job: job.id }
     return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion, ...output }] }

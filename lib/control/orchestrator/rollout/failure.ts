@@ -5,7 +5,7 @@ import { gapOf } from '../../../model/tasks/reports.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
 import { isPeriodic, keptRunning } from '../../../model/tasks/short-runs.js'
 import { endedByNodeDeathOrStop, endedByOwnFault, type Task } from '../../../model/tasks/task.js'
-import { taskReason, taskText } from '../../../model/tasks/task-status.js'
+import { taskFailureText, taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { networkOutageEndMs } from '../../../protocol/store/resources/routed/tunnels.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { nextNode } from '../elsewhere.js'
@@ -50,7 +50,7 @@ function faultOf(context: RolloutContext, rollout: Rollout, slot: Slot, task: Ta
   // Without a next task, the slot would stay down and the rollout would go on to the others.
   const isRetried = task.observed === 'failed' && spec.restart.when !== 'none' && spec.restart.attemptsMax === 0
   if (isRetried && task.createdAtMs < networkOutageEndMs(view, task)) return undefined
-  if (task.observed === 'failed') return `failed: ${taskText(task)}`
+  if (task.observed === 'failed') return `failed: ${taskFailureText(task)}`
   // An exit with code 0 is a failure if the version has yet to accept a connection (`port`), or if the service is meant to keep
   // running.
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(context, rollout, slot))

@@ -5,6 +5,7 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
+import { taskFailureText } from '../../../model/tasks/task-status.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -76,7 +77,7 @@ async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Pr
     // The status of a task that awaits its restart gives no cause. The previous attempt has it.
     const failed = [task, ...history.slice(0, 1)].find(({ observed }) => observed === 'failed' || observed === 'rejected')
     if (failed === undefined) return text
-    return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id}${flagOf(failed)})`
+    return `${text}${failed === task ? '' : `; the last attempt: ${taskFailureText(failed)}`} (skein task logs ${failed.id}${flagOf(failed)})`
   } catch (error) {
     // The task may be gone by now, or the quorum. The other findings still count.
     if (error instanceof SkeinError && error.code !== 'ERR_SKEIN_ABORTED') return undefined

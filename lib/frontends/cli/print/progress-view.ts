@@ -182,13 +182,17 @@ export class BlockRenderer implements ProgressRenderer {
   }
 }
 
-/** @param crashed The services whose crash has been printed. This adds the service. */
-function newCrashLines(name: string, { crashOutput }: Progress, crashed: Set<string>): readonly string[] {
-  if (crashOutput === undefined || crashed.has(name)) return []
-  crashed.add(name)
+/** @param printed What has been printed for which service. This adds to it. */
+function newCrashLines(
+  name: string,
+  { crashOutput, startFailure, hasAdvice }: Progress,
+  printed: Set<string>,
+): readonly string[] {
+  const once = (key: string, lines: readonly string[]): readonly string[] => (!printed.has(key) && printed.add(key) ? lines : [])
+  const heading = `${name} has crashed, and the wait continues while it restarts; its last output:`
   const lines = [
-    `${name} has crashed, and the wait continues while it restarts; its last output:`,
-    ...crashOutput.map((line) => `  ${line}`),
+    ...(hasAdvice ? once(`${name} advice`, [`warning: ${startFailure}`]) : []),
+    ...(crashOutput ? once(`${name} output`, [heading, ...crashOutput.map((line) => `  ${line}`)]) : []),
   ]
   return lines.map((line) => truncateToWidth(printable(line), outputColumnsMax))
 }

@@ -47,7 +47,7 @@ const beforeColon = (text: unknown): string => String(text).replace(/[:=].*/, ''
 export const portSetting: SpecSetting = list(
   'publish <port>',
   'ports',
-  'publish a port, such as 8080:80 or published=8080,target=80,mode=host; without a target the task gets $PORT',
+  'publish a port, such as 8080:80 or published=8080,target=80,mode=host; as in Docker, a lone number is the target, on which the task must listen; with only published=8080, a process gets $PORT',
   {
     short: '-p',
     parse: portsIn,

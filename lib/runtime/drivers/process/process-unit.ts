@@ -21,7 +21,7 @@ import { execInTaskEnvironment, execRejection } from './exec.js'
 import { markVariable } from './guardian.js'
 import { GroupWatch } from './proc-table.js'
 import type { ProcessTrees } from './process-trees.js'
-import { explainSpawnError } from './spawn-failure.js'
+import { explainExit, explainSpawnError } from './spawn-failure.js'
 import { type ProcessExit, signalName, startProcess, type TaskProcess, type TaskStart } from './task-process.js'
 
 /** The callbacks from a unit to its driver. */
@@ -130,6 +130,10 @@ export class ProcessUnit implements Unit {
     this.#host.trees.add(group)
     this.#recorded = this.#host.spawned(group)
     if (this.#stop !== undefined) this.#signal(this.#forced ? 'SIGKILL' : this.#command.stopSignal)
+  }
+
+  get workingDir(): string {
+    return this.#command.workingDir
   }
 
   get programExited(): Promise<void> {
@@ -294,7 +298,10 @@ export class ProcessUnit implements Unit {
   }
 
   #endOf({ code, signal }: ProcessExit): UnitEnd {
-    if (signal === 0) return { code }
+    if (signal === 0) {
+      const why = explainExit(code, this.#command)
+      return why === undefined ? { code } : { code, why }
+    }
     const killed = `killed by ${signalName(signal)}`
     const why = this.#forced
       ? `${killed}: did not stop within ${this.#stop?.graceMs ?? 0} ms of ${this.#command.stopSignal}`

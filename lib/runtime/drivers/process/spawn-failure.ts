@@ -1,4 +1,4 @@
-/** Turns the bare error code of a failed spawn into a message with the cause and a hint. */
+/** Turns the bare error code of a program that could not start into a message with the cause and a hint. */
 import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 import { isError } from '../../../base/errors.js'
 import { sumBy } from '../../../base/values/sum.js'
@@ -13,6 +13,21 @@ export function explainSpawnError(error: unknown, command: ReadyCommand, env: Re
     : Object.assign(new Error(`${message} (${error.code})`, { cause: error }), { code: error.code })
 }
 
+/**
+ * Why a script with Windows line ends has exited at once. If its first line has an argument, the carriage return is part of that:
+ * `env` then finds no program (127), and a shell refuses its option (2).
+ */
+export function explainExit(code: number, { name, file }: ReadyCommand): string | undefined {
+  if (code !== 127 && code !== 2) return undefined
+  const line = firstLineOf(file)
+  const isBroken = code === 127 ? /^#!\s*\S*\/env +[^ ]+\r$/.test(line) : /^#!\s*\S*sh +-\S+\r$/.test(line)
+  return isBroken ? `exited with code ${code}; ${lineEndsText(name, file)}` : undefined
+}
+
+function lineEndsText(name: string, file: string): string {
+  return `command "${name}" has Windows line ends (CRLF), which break its first line; convert them to LF, such as with dos2unix ${file}`
+}
+
 function messageFor(
   code: string,
   { file, name, args, workingDir }: ReadyCommand,
@@ -23,7 +38,8 @@ function messageFor(
     case 'ENOENT': {
       if (!existsSync(workingDir)) return `working directory ${workingDir} does not exist on this node any more`
       if (!existsSync(file)) return `${program} is not there any more (${file})`
-      const interpreter = interpreterOf(file)
+      const interpreter = interpreterIn(firstLineOf(file))
+      if (interpreter?.endsWith('\r')) return lineEndsText(name, file)
       return interpreter === undefined
         ? `${program} was built for another system: the loader that it needs is not on this node (${file})`
         : `${program} is a script for ${interpreter}, which is not on this node (first line of ${file})`
@@ -45,8 +61,12 @@ function messageFor(
   }
 }
 
-/** The interpreter in a script's `#!PATH …` line. */
-function interpreterOf(file: string): string | undefined {
+/** The interpreter in a script's `#!PATH …` line. As for the kernel, a carriage return is part of the name. */
+function interpreterIn(line: string): string | undefined {
+  return /^#![ \t]*([^ \t]+)/.exec(line)?.[1]
+}
+
+function firstLineOf(file: string): string {
   try {
     const [handle, start] = [openSync(file, 'r'), Buffer.alloc(256)]
     try {
@@ -54,8 +74,8 @@ function interpreterOf(file: string): string | undefined {
     } finally {
       closeSync(handle)
     }
-    return /^#!\s*(\S+)/.exec(start.toString('latin1'))?.[1]
+    return start.toString('latin1').split(/[\n\0]/)[0] as string
   } catch {
-    return undefined // the file may be executable but not readable
+    return '' // the file may be executable but not readable
   }
 }

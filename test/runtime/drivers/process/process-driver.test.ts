@@ -344,6 +344,7 @@ t.test('a program that cannot be run is explained', onLinux, async (t) => {
   t.teardown(() => driver.close?.())
   const cases: readonly (readonly [content: string, message: RegExp])[] = [
     ['#!/no/such/interpreter -x\n', /is a script for \/no\/such\/interpreter, which is not on this node/],
+    ['#!/bin/sh\r\necho hello\r\n', /has Windows line ends/],
     ['#!/etc/passwd\n', /is not executable|cannot be executed/],
   ]
   for (const [index, [content, message]] of cases.entries()) {
@@ -352,6 +353,13 @@ t.test('a program that cannot be run is explained', onLinux, async (t) => {
     chmodSync(file, 0o755)
     const unit = await driver.prepare(task({ command: [file] }), neverAborted)
     await t.rejects(unit.start(neverAborted), { message })
+  }
+  for (const [index, firstLine] of ['#!/usr/bin/env sh', '#!/bin/sh -e'].entries()) {
+    const file = join(dir, `windows-${index}`)
+    writeFileSync(file, `${firstLine}\r\necho hello\r\n`, { mode: 0o755 })
+    const unit = await driver.prepare(task({ command: [file] }), neverAborted)
+    await unit.start(neverAborted)
+    t.match(await unit.wait(), { why: /has Windows line ends/ }, firstLine)
   }
 })
 

@@ -5,6 +5,7 @@
 import type { Command } from 'commander'
 import { isFailing } from '../../../../model/spec/health.js'
 import type { TaskState } from '../../../../model/tasks/task.js'
+import { workingDirNote } from '../../../../model/tasks/task-status.js'
 import type { Task, Why } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -123,7 +124,9 @@ function explanationLines({ task, text, placement, history }: Why, nowMs: number
   }
   if (history.length > 0) lines.push('earlier attempts, newest first:')
   for (const before of history) {
-    lines.push(`  ${before.id}  ${signOf(before)} ${before.observed} on ${before.nodeName ?? '-'}  ${printable(before.why)}`)
+    lines.push(
+      `  ${before.id}  ${signOf(before)} ${before.observed} on ${before.nodeName ?? '-'}  ${printable(before.why + workingDirNote(before))}`,
+    )
   }
   return lines
 }

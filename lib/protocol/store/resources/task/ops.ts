@@ -16,7 +16,7 @@ import { readTaskReason } from '../../../../model/reasons/read-task.js'
 import { changesHealth, isDelayed, isUnready } from '../../../../model/spec/health.js'
 import { replicasMax } from '../../../../model/spec/mode.js'
 import { canAdvance, isTerminal, type Task, taskStateRank, taskStates } from '../../../../model/tasks/task.js'
-import { type TaskStatus, withStatus } from '../../../../model/tasks/task-status.js'
+import { type TaskStatus, withoutWorkingDir, withStatus } from '../../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -178,9 +178,11 @@ export const taskOps = {
 
 /**
  * Older managers drop `reason` when they decode an entry. While the cluster may have such a manager, all managers keep only the
- * message.
+ * message. The same holds for the reason's `workingDir`.
  */
-function forFeatureLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
+function forFeatureLevel<T extends TaskStatus>({ tables }: StoreDraft, input: T): T {
+  const dropsDir = input.reason?.workingDir !== undefined && !supports(tables.cluster, 'failedWorkingDirs')
+  const update = dropsDir ? { ...input, reason: Object.freeze(withoutWorkingDir(input.reason)) } : input
   return supports(tables.cluster, 'reasonCodes') ? update : withStatus(update, { message: update.message })
 }
 
