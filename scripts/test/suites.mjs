@@ -72,6 +72,9 @@ const coveredInCi = [
   'overlay/swim/field-lifetimes', // overlay/swim/field-decisions
   'virtual/backup-schedule', // features/backup/off-site/runs and cluster/off-site/commands
   'lab/grader/stage', // lab/grader/course and frontends/cli/lab-check
+  'virtual/remedies', // virtual/remedy-table and frontends/cli/printed-commands
+  'cluster/insight/remedies', // the same
+  'cluster/services/first-commands', // virtual/first-commands and runtime/drivers/process
   'cluster/in-memory', // cluster/roles and virtual/managers
 ]
 

@@ -17,7 +17,10 @@ import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 
 /** For each kind of obstacle, the problem's title and a function that builds the remedy from the service's name. */
 const blockerMessages = {
-  max: ['needs more replicas than its maximum', (name) => `skein service autoscale ${name} changes its bounds and targets`],
+  max: [
+    'needs more replicas than its maximum',
+    (name) => `raise it with skein service autoscale ${name} --max N, or change its targets`,
+  ],
   quota: [
     'needs more replicas than its quota allows',
     () => "ask the cluster's admin for a larger quota, or scale other services down",

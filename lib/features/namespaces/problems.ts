@@ -26,7 +26,7 @@ export function* findPurges({ view, nowMs }: ProblemContext): Generator<FoundPro
       severity: 'warning',
       title: `The purge of namespace ${name} has not finished`,
       detail: joinNonEmpty(...left, ...nodes) || 'an engine does not delete its volumes',
-      remedy: "if a node is down, bring it back or give it up with skein node rm --force; otherwise see the leader's log",
+      remedy: "if a node is down, bring it back or give it up with skein node rm NODE --force; otherwise see the leader's log",
       sinceMs: updatedAtMs,
       graceMs,
     }

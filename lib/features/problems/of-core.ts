@@ -145,7 +145,7 @@ function endOfController({ controllers }: ProblemContext, name: string): Problem
 
 function findWebhook({ webhookFailure: detail }: ProblemContext): readonly FoundProblem[] {
   if (detail === undefined) return []
-  const remedy = 'fix the receiver, then run skein webhook test; or change it with skein webhook set'
+  const remedy = 'fix the receiver, then run skein webhook test; or change it with skein webhook set URL'
   return [
     {
       id: 'webhook',

@@ -121,7 +121,7 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
 
 /** `skein node rm` would leave a server in its context, and promote no worker in place of a manager. */
 function removalRemedy(name: string): string {
-  return `if the host is permanently lost, run skein server rm ${name}, or skein node rm ${name} unless skein server added it`
+  return `if the host is permanently lost, run skein server rm ${name}, or skein node rm ${name} if it was not added as a server`
 }
 
 function stalledDiskProblem({ view, load, quorum, voterIds = [], isSilent }: ProblemContext, node: Node) {
@@ -169,7 +169,7 @@ export function findQuorum(context: ProblemContext): readonly FoundProblem[] {
       title: `${state}${who}`,
       detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${caveat}running tasks continue, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost
-        ? `run skein status on ${names || 'the other managers'}; then fix the network of ${own}, or bring them back; if their addresses have changed, restart each peer with a join string that has the new addresses after the @; only if they are permanently lost, see skein raft recover`
+        ? `run skein status on ${names || 'the other managers'}; then fix the network of ${own}, or bring them back; if their addresses have changed, restart each peer with a join string that has the new addresses after the @; only if they are permanently lost, stop this peer and run skein raft recover DIR`
         : "if no election succeeds within seconds, check the managers' CPU load, network, disks and logs",
       sinceMs,
       isLive: true,

@@ -20,6 +20,7 @@ import {
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
 import { startGateOf } from '../../control/orchestrator/start-conditions.js'
+import { abortedOnRequest } from '../../model/legacy-text/markers.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -116,7 +117,8 @@ function rolloutProblem(
       ? undefined
       : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
   }
-  if (rollback?.failure !== undefined && !rollout.isDismissed) {
+  // Whoever aborts a rollout knows of it.
+  if (rollback?.failure !== undefined && rollback.failure !== abortedOnRequest && !rollout.isDismissed) {
     const title = `The update of ${subject} failed, and ${phase === 'rolled-back' ? 'was' : 'is being'} rolled back`
     return {
       ...failed,

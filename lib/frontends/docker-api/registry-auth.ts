@@ -27,7 +27,7 @@ export async function storeLogin(
     // A build job's short-lived token must not replace the login on which other services depend.
     if (present !== undefined && present.username !== credentials.username)
       return [
-        `the credentials of ${present.username} for ${registry} are unchanged; to replace them, run skein registry login ${registry}`,
+        `the credentials of ${present.username} for ${registry} are unchanged; to replace them, run skein registry login ${registry} --username USER --password-stdin`,
       ]
     const { warning } = await cluster.registries.login({ registry, ...credentials }, call)
     return warning === undefined ? [] : [warning]

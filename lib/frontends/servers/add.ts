@@ -191,7 +191,7 @@ async function findCluster(
   const running = managers.find(({ info }) => info.unit?.isActive)
   const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.info ?? {}
   if (o.context === undefined && identity === undefined) return {}
-  const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
+  const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm ${target} --purge`
   if (o.context === undefined && managers.length === 0) throwIfAny([serverError(target, 'other-cluster', message)])
   // Stopped managers are started by the plan.
   if (running === undefined && managers.length > 0) return { cluster: { id: identity?.cluster, nodes: undefined } }

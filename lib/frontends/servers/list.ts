@@ -89,7 +89,7 @@ async function lastErrorOf({ shell, info: { unit } }: InspectedServer): Promise<
 
 function statusDetail(node: Node | undefined, info: InspectedServer['info'] | undefined): string {
   if (node === undefined) return 'it is not a node of the cluster'
-  if (info && info.identity === undefined) return 'its directory is empty; run skein server rm, and then add'
+  if (info && info.identity === undefined) return 'its directory is empty; run skein server rm SERVER, and then add'
   if (node.state === 'down' && info?.unit?.isActive)
     return `${node.why}; its peer runs, so check the firewalls: skein server add updates ufw`
   if (node.state !== 'ready') return node.why

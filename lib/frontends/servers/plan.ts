@@ -157,7 +157,7 @@ function* problemsOf(work: ServerWork, { cluster, build }: ServerPlanInput) {
   if (identity?.cluster && cluster?.id !== undefined && identity.cluster !== cluster.id)
     yield problem(
       'other-cluster',
-      `${dir} belongs to another cluster, ${identity.cluster}; first run skein server rm --purge in that one`,
+      `${dir} belongs to another cluster, ${identity.cluster}; first run skein server rm SERVER --purge in that one`,
     )
   if (!info.hasSystemd || !info.hasGlibc || archOf(info) === undefined)
     yield problem(

@@ -119,7 +119,7 @@ export function registryErrorMessage(
   login: Pick<Credentials, 'username'> | undefined,
 ): string {
   if (type === 'missing') return `${driverPhrases.imageMissing} in ${registry}; check the name and the tag (${why})`
-  const hint = `run \`skein registry login ${registry}\``
+  const hint = `run \`skein registry login ${registry} --username USER --password-stdin\``
   if (/too ?many ?requests|rate limit|(?:HTTP|status:?) 429\b/i.test(why))
     return `the rate limit of ${registry} is reached; try again later, or ${hint} ${login ? 'with another account' : 'for a higher limit'} (${why})`
   if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`

@@ -12,3 +12,6 @@ export const ownMark = '# Written by skein server add.'
 /** The notices of lost lines in a task's stored log. */
 export const droppedText = '[skein: the lines of this task made room for others]'
 export const missingText = '[skein: lines are missing here: they were dropped before they were read]'
+
+/** The stored `failure` of a rollout that an operator has aborted. */
+export const abortedOnRequest = 'aborted on request'

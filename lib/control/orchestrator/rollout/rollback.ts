@@ -6,6 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
+import { abortedOnRequest } from '../../../model/legacy-text/markers.js'
 import type { Service } from '../../../model/spec/service.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { hasEnded, lastGood, type RollbackCause } from '../../../model/tasks/rollout.js'
@@ -48,7 +49,7 @@ export function requestedAbort(view: StoreView, service: Service): Op {
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no rollout', reason: 'no-rollout' })
   }
   const good = lastGood(kept)
-  if (good !== undefined) return rollbackOp(view, service, { to: good.specVersion, failure: 'aborted on request' })
+  if (good !== undefined) return rollbackOp(view, service, { to: good.specVersion, failure: abortedOnRequest })
   const message = `service ${spec.name} has no good version to return to; deploy a fix, or see skein rollout history ${spec.name}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier version', reason: 'no-rollback' })
 }

@@ -80,7 +80,7 @@ function ofDelayedSchedules({ view }: ProblemContext, queue: QueueRecord): Found
   return {
     ...found,
     detail: 'the storage for jobs is full; each schedule adds one job once there is room',
-    remedy: `skein queue ls shows the jobs; add workers, or remove jobs with skein queue purge${raise}`,
+    remedy: `skein queue ls shows the jobs; add workers, or remove jobs with skein queue purge QUEUE --state STATE${raise}`,
   }
 }
 

@@ -133,7 +133,7 @@ export function* findEarlierData({ view }: ProblemContext): Generator<FoundProbl
         severity: 'warning',
         title: `An earlier namespace ${name} has left data on ${listOf(nodeNames)}`,
         detail: listOf(volumes),
-        remedy: `${view.namespace(name) ? 'remove the present namespace, and ' : ''}give the data back with skein namespace create ${name} --adopt ${id}; or delete it with skein volume rm and skein volume snapshot rm`,
+        remedy: `${view.namespace(name) ? 'remove the present namespace, and ' : ''}give the data back with skein namespace create ${name} --adopt ${id}; or delete it with skein volume rm VOLUME and skein volume snapshot rm SNAPSHOT`,
         // The sizes of a namespace that was just removed outlast it by a moment.
         graceMs: 70_000,
       }

@@ -37,7 +37,7 @@ export function ownerNodesHint(view: StoreView, task: Task, reason: string): str
   if (away === undefined)
     return `${hints.join('')}; bring the data together with \`skein volume move ${shellName(stuck.volume)} --to ${owners[0]?.nodeName}\``
   if (view.node(away.node)?.state === 'ready')
-    return `${hints.join('')}; run \`skein node activate ${away.nodeName}\`, or move the data with \`skein volume move ${shellName(stuck.volume)}\``
+    return `${hints.join('')}; run \`skein node activate ${away.nodeName}\`, or move the data with \`skein volume move ${shellName(stuck.volume)} --to NODE\``
   const isDown = (view.node(stuck.node)?.state ?? 'down') === 'down'
   const archive = isDown ? `; \`skein volume import ${shellName(stuck.volume)} FILE\` takes an archive of it` : ''
   return `${hints.join('')}; bring ${away.nodeName} back, or copy the data and run \`${bindCommand(stuck.volume)}\`, with --empty to start without it${archive}`

@@ -108,7 +108,7 @@ function exhaustionReason(view: StoreView, { routedSubnet }: RoutedNetwork, { su
 }
 
 export function awaitedNodesText(names: readonly string[]): string {
-  return `old addresses may still be in use on ${names.slice(0, 5).join(', ')}; if a node is down, bring it back or run skein node rm`
+  return `old addresses may still be in use on ${names.slice(0, 5).join(', ')}; if a node is down, bring it back or run skein node rm NODE`
 }
 
 /** Only the nodes that have or had a block of a network receive its routes. */

@@ -1,0 +1,24 @@
+/** Causes each problem of the table of remedies in virtual time, runs the commands that it prints, and sees it go. */
+import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { createPeerOver } from '../../lib/peer/index.js'
+import { dataRows } from '../remedies/data-rows.js'
+import { playAll, type World } from '../remedies/play.js'
+import { virtualRows } from '../remedies/rows.js'
+import { Calendar, dayMs } from './calendar.js'
+import { clock, connect } from './support.js'
+
+const calendar = new Calendar()
+t.afterEach(() => {
+  calendar.aheadMs = 0
+})
+
+const world: World = {
+  clock,
+  connect,
+  createPeer: (options) => createPeerOver(calendar.network(), { logger: silentLogger, ...options }),
+  skipDays(days) {
+    calendar.aheadMs += days * dayMs
+  },
+}
+playAll(t, world, [...virtualRows, ...dataRows])
