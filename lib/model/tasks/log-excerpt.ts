@@ -12,6 +12,11 @@ export interface ExcerptLine {
 /** How many of a task's last lines to read for an excerpt. An error's message may be a long stack trace away from the end. */
 export const excerptSourceLines = 200
 
+/** How long a program may go on writing after the error that ends it. It has outlived an older error. */
+const shutdownMs = 30_000
+/** How V8, Go and many programs announce that they give up. */
+const fatalStart = /^(?:FATAL|fatal|panic)(?: ERROR| error)?:/
+
 /** Groups each line with its stack trace, which lines of other tasks may have interrupted. */
 export function entriesOf<Line extends ExcerptLine>(lines: readonly Line[]): Line[][] {
   const entries: Line[][] = []
@@ -63,10 +68,16 @@ export function excerptOf(lines: readonly ExcerptLine[], linesMax: number): stri
  * ends with it, and an error's cause is in the middle. npm and the like add errors of their own, so a trace is preferred.
  */
 function messageIndexesOf(lines: readonly ExcerptLine[]): readonly number[] {
-  const entries = entriesOf(lines.map((line, at) => ({ ...line, text: plainText(line.text), at })))
+  const sinceMs = (lines.at(-1)?.atMs ?? 0) - shutdownMs
+  const recent = lines.flatMap((line, at) => (line.atMs >= sinceMs ? { ...line, text: plainText(line.text), at } : []))
+  const entries = entriesOf(recent)
   const namesError = ({ text }: ExcerptLine): boolean => errorName.test(text)
   const traces = entries.filter(({ length }) => length > 1)
   const error =
-    traces.findLast((trace) => trace.some(namesError)) ?? entries.findLast((entry) => entry.length > 1 || entry.some(namesError))
-  return [...(error?.slice(0, 3) ?? []), ...(error?.filter(namesError).slice(-1) ?? [])].map(({ at }) => at)
+    traces.findLast((trace) => trace.some(namesError)) ??
+    entries.findLast((entry) => entry.length > 1 || entry.some(namesError)) ??
+    []
+  const fatal = recent.filter(({ text }) => fatalStart.test(text)).slice(-1)
+  // At most four lines, so that they fit into ten with a gap after each.
+  return [...error.slice(0, 3 - fatal.length), ...error.filter(namesError).slice(-1), ...fatal].map(({ at }) => at)
 }

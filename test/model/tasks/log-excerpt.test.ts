@@ -25,6 +25,10 @@ const crashes = {
   'an earlier error': ['Error: handled', ...frames, 'Error: WANTED', ...frames],
   Python: ['Traceback (most recent call last):', ...times(20, '  File "a.py"'), 'KeyError: WANTED', ...times(12, 'closing')],
   Go: ['panic: WANTED', '', 'goroutine 1 [running]:', ...times(10, 'main.run()\n\t/src/main.go:1').join('\n').split('\n')],
+  'Node out of memory': ['<--- Last few GCs --->', '', 'FATAL ERROR: WANTED', ...times(20, ' 1: 0xb8a3c0 node::Abort() [node]')],
+  'an exit after a handled error': ['Error: handled', ...frames, 'FATAL: WANTED', ...times(7, 'hint')],
+  'a panic after a handled error': ['Error: handled', ...frames, 'panic: WANTED', '', 'goroutine 1 [running]:', ...frames],
+  'a farewell after the error': ['Error: WANTED', ...frames, 'FATAL: giving up', ...footer],
   Java: ['java.lang.RuntimeException: failed', ...times(30, '\tat a.B'), 'Caused by: IOException: WANTED', ...frames],
 }
 
@@ -38,6 +42,13 @@ t.test("an excerpt has the error's message and the last line", async (t) => {
 t.test('an excerpt is the plain end of the log if that has the message, or if there is no error', async (t) => {
   for (const texts of [[], times(30, 'line'), [...times(30, 'line'), 'Error: x', ...frames.slice(4), 'bye']])
     t.strictSame(excerpt(texts), texts.slice(-10))
+})
+
+t.test('an error that the program has outlived is not shown as the cause of its crash', async (t) => {
+  const at = (atMs: number) => (text: string) => ({ stream: 'stderr', atMs, text })
+  const [error, last] = [['Error: handled', ...frames].map(at(0)), times(12, 'working')]
+  t.strictSame(excerptOf([...error, ...last.map(at(600_000))], 10), last.slice(-10))
+  t.match(excerptOf([...error, ...last.map(at(5_000))], 10), ['Error: handled'], 'but one before a slow shutdown is')
 })
 
 t.test('an excerpt stays within its limit, and leaves out nothing from a short log', async (t) => {
