@@ -1,8 +1,9 @@
 /** Tests what a new user is told after the usual first mistakes, in virtual time. */
 import t from 'tap'
+import { pause } from '../../lib/base/pause.js'
 import { inlineDriver } from '../../lib/index.js'
 import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
-import { clock, connect, eventually, startPeer } from './support.js'
+import { clock, connect, eventually, pass, startPeer } from './support.js'
 
 t.test("a crash's event and the failed deploy show the error's message, however long its stack trace is", async (t) => {
   const crash = async ({ log }: { log(line: string): void }) => {
@@ -64,4 +65,16 @@ t.test('a deploy whose program keeps exiting with 0 says so after two runs, and 
     )
     await peer.services.remove('web', { wait: true })
   }
+})
+
+t.test('a worker that exits with 0 after a long run is not blamed for another failure', async (t) => {
+  const peer = await startPeer(t, {
+    drivers: [inlineDriver({ functions: { work: ({ signal }) => pause(clock, 300_000, signal) } })],
+  })
+  const task = { driver: 'inline', command: ['work'] }
+  await peer.services.create({ name: 'web', task, placement: { maxPerNode: 1 } }, { wait: true })
+  await pass(700_000)
+  const error = await peer.services.scale('web', 2, { wait: true, deadlineMs: 20_000 }).catch((error: unknown) => error)
+  t.match(error, { code: 'ERR_SKEIN_NOT_CONVERGED' })
+  t.notMatch(error, { message: /keeps exiting/ })
 })

@@ -20,6 +20,9 @@ import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
 /** The default trial period: a new task counts as successful once it has run this long. */
 export const trialMs = testMonitorMs ?? defaultMonitorMs
 
+/** A program that exits with 0 after a longer run means to, such as a worker that is recycled every hour. */
+const briefRunMs = 60_000
+
 const exitLoopAdvice =
   'a server must stay in the foreground; to run it once, make it a job (--mode replicated-job) or set its restart condition to ' +
   'on-failure; to repeat it, give it a schedule (--schedule) or a restart delay of at least a minute'
@@ -252,11 +255,14 @@ export function whereItRan({ spec }: Service, task: Task): string {
   return workingDirNote(task, isDefault ? ", which is the peer's; set another with -w, working_dir or task.workingDir" : '')
 }
 
-/** The newest run of a replica that should keep running, if it and the run before it have exited with 0. */
+/** The newest run of a replica that should keep running, if it and the run before it have soon exited with 0. */
 export function repeatedExit({ spec, specVersion, job }: Service, tasks: readonly Task[]): Task | undefined {
   if (job !== undefined || (spec.restart?.when ?? 'any') !== 'any' || isPeriodic(spec)) return undefined
+  // A task is created when its restart delay begins.
+  const isBrief = ({ createdAt, updatedAt }: Task): boolean =>
+    updatedAt.getTime() - createdAt.getTime() < (spec.restart?.delayMs ?? 0) + briefRunMs
   const completed = tasks.filter(
-    (task) => task.observed === 'complete' && task.specVersion === specVersion && task.desired !== 'remove',
+    (task) => task.observed === 'complete' && isBrief(task) && task.specVersion === specVersion && task.desired !== 'remove',
   )
   const runs = new Set(completed.map(({ slot, generation }) => `${slot}.${generation}`))
   return newestOf(completed.filter(({ slot, generation }) => runs.has(`${slot}.${generation - 1}`)))
