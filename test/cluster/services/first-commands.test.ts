@@ -28,6 +28,7 @@ t.test('a process that does not listen on its target port gets a warning, whose 
   const port = await freePort()
   const text = await skein(`service create --name lone -p ${port} --`, ...server('process.env.PORT'))
   const [, cure = ''] = /nothing accepts connections .*`skein (service update [^`]+)`/.exec(text) ?? []
+  t.match(text, /unless it is still starting.*127\.0\.0\.1/, 'a slow server, or one on ::1, is not sent the wrong way')
   t.notMatch(await skein(cure), 'nothing accepts', text)
   t.equal(await (await fetch(`http://127.0.0.1:${port}`)).text(), 'hi')
 })
@@ -43,6 +44,21 @@ t.test('a call warns of that too, but not if the process listens there', async (
     await peer.services.create(spec, { wait: true, onWarning: (text) => warnings.push(text) })
     t.match(warnings, listens ? { length: 0 } : { length: 1, 0: `published=${published}` })
   }
+})
+
+t.test('the test of a port does not reset the connection of a server that speaks first', async (t) => {
+  const port = await freePort()
+  // Like many first servers, it crashes on a socket error. It reads late, so that a reset would have arrived.
+  const greet = `(socket) => socket.on('close', () => console.log('closed')).write('a', () => setTimeout(() => socket.end('b').resume(), 200))`
+  const program = `require('net').createServer({ pauseOnConnect: true }, ${greet}).listen(${port})`
+  await skein(
+    `service create --name greeter --restart-condition none -p ${await freePort()}:${port} --`,
+    process.execPath,
+    '-e',
+    program,
+  )
+  await eventually('the connection has ended', async () => /closed|Error/.test(await skein('service logs greeter')))
+  t.notMatch(await skein('service logs greeter'), 'Error')
 })
 
 t.test('a failed process names its working directory, and how to set it if the spec has none', async (t) => {

@@ -45,5 +45,5 @@ function warningOf({ name, namespace, spec }: Service, target: number, published
   const wanted = isChosen ? published : target
   const flags = `--publish-rm ${target} --publish-add published=${wanted}${namespace ? ` --namespace ${namespace}` : ''}`
   const update = `run \`skein service update ${name} ${flags}\`, or write { published: ${wanted} } under ports`
-  return `${name}: nothing accepts connections on its target port ${target} yet, so port ${published} does not respond; make the process listen there; or, if it listens on $PORT, leave out the target: ${update}`
+  return `${name}: nothing accepts connections on its target port ${target} yet, so port ${published} does not respond; unless it is still starting, make the process listen there, on 127.0.0.1 or on all addresses; or, if it listens on $PORT, leave out the target: ${update}`
 }

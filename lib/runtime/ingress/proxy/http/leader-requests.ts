@@ -5,6 +5,7 @@
  */
 import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
+import { addAbortSignal } from 'node:stream'
 import { messageOf } from '../../../../base/errors.js'
 import { routesDigest } from '../../../../model/traffic/routes-digest.js'
 import type { ProxyRequest, ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
@@ -110,8 +111,10 @@ async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>
   const { ports = [], ownHost } = local.all.get(task) ?? {}
   const number = findPort(ports, port)?.at.port ?? port.target ?? 0
   try {
-    const stream = local.connect(task, port, 'tcp')
-    await once(stream, 'connect', { signal: AbortSignal.timeout(probeMs) }).finally(() => stream.destroy())
+    const stream = addAbortSignal(AbortSignal.timeout(probeMs), local.connect(task, port, 'tcp'))
+    await once(stream, 'connect')
+    // Closing with a greeting unread would reset the connection, which crashes a server that does not handle socket errors.
+    stream.resume().end()
     return {}
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
