@@ -112,7 +112,10 @@ function rolloutProblem(
   const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
   const failed = { ...common, detail: presentedRollout.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
   if (phase === 'paused') {
-    const remedy = `${logsHint(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
+    const remedy =
+      rollback === undefined
+        ? `${logsHint(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
+        : `${logsHint(rollout.failedTask)}; then deploy a fixed version, or fix the cause and run skein rollout resume ${name}`
     return rollout.isPausedByRequest
       ? undefined
       : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
@@ -127,7 +130,11 @@ function rolloutProblem(
     }
   }
   if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || presentedRollout.endedAt !== undefined) return undefined
-  const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
+  // A rollback cannot be aborted.
+  const remedy =
+    rollback === undefined
+      ? `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
+      : `see skein rollout status ${name}; fix the cause, or deploy a version that can run`
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
 }
 
