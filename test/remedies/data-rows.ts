@@ -56,6 +56,31 @@ export const dataRows: readonly Row[] = [
     cures: ['volume snapshot create'],
   },
   {
+    topic: 'copies',
+    name: 'an overdue snapshot',
+    title: /is overdue/,
+    remedy: /^run skein volume snapshot create/,
+    async cause(scene) {
+      await startDatabase(scene, { backup: { cron: '@daily' } })
+      scene.world.skipDays?.(2)
+      const { volumes } = scene.peer
+      const { id } = await scene.until('there is a snapshot', async () => (await volumes.copies()).items[0])
+      await scene.pass(10_000)
+      await volumes.discard(id)
+    },
+    cures: ['volume snapshot create'],
+  },
+  {
+    topic: 'copies',
+    name: 'an overdue snapshot that is under way',
+    title: /is overdue/,
+    remedy: /see skein volume transfers/,
+    async cause(scene) {
+      const { h2 } = await startDatabase(scene, { backup: { cron: '* * * * *' } })
+      Object.defineProperty(h2.host, 'isHung', { get: () => scene.isBroken })
+    },
+  },
+  {
     topic: 'volume',
     name: 'a move that makes no progress',
     remedy: /see skein volume transfers/,

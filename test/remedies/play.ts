@@ -15,7 +15,8 @@ import { commandsIn } from '../support/printed-commands.js'
 /** Virtual or real time and network. */
 export interface World extends Pick<CliDeps, 'connect'> {
   readonly clock: Clock
-  createPeer(options: PeerOptions): Promise<Peer>
+  /** @param timers Replaces parts of the peer's clock. Only in virtual time. */
+  createPeer(options: PeerOptions, timers?: Partial<Clock>): Promise<Peer>
   /** Moves the peers' date ahead. Only in virtual time. */
   skipDays?(days: number): void
 }
@@ -24,6 +25,10 @@ export interface Row {
   /** The first segment of the problem's id. */
   readonly topic: string
   readonly name: string
+  /** Tells apart problems of one topic whose remedies read the same. */
+  readonly title?: RegExp
+  /** A problem that is listed in the detail of this one, which causes it. Its commands are run too. */
+  readonly effect?: RegExp
   /** Matches the remedy, and also its text in the source, where `§` stands for each computed part. */
   readonly remedy: RegExp
   cause(scene: Scene): Promise<unknown>
@@ -63,7 +68,7 @@ export class Scene {
     return pause(this.world.clock, durationMs)
   }
 
-  async start(options: PeerOptions): Promise<Peer> {
+  async start(options: PeerOptions, timers?: Partial<Clock>): Promise<Peer> {
     const serve = async ({ signal }: InlineContext) => void (await once(signal, 'abort'))
     const crashAfter = (ms: number) => async (context: InlineContext) => {
       if (!this.isBroken) return context.args.includes('once') ? undefined : await serve(context)
@@ -79,7 +84,7 @@ export class Scene {
       server.close().closeAllConnections()
     }
     const inline = inlineDriver({ functions: { serve, stuck, quits, flaky: crashAfter(1), leaky: crashAfter(700_000), http } })
-    const peer = await this.world.createPeer({ listen: '127.0.0.1:0', drivers: [inline], ...options })
+    const peer = await this.world.createPeer({ listen: '127.0.0.1:0', drivers: [inline], ...options }, timers)
     this.t.teardown(() => peer.stop())
     return peer
   }
@@ -90,8 +95,8 @@ export class Scene {
     this.env.SKEIN_CONNECT = await this.peer.invite('manager')
   }
 
-  async addWorker(name: string, options: PeerOptions = {}): Promise<Peer> {
-    const worker = await this.start({ name, dir: freshDir(this.t), join: await this.peer.invite('worker'), ...options })
+  async addWorker(name: string, options: PeerOptions = {}, timers?: Partial<Clock>): Promise<Peer> {
+    const worker = await this.start({ name, dir: freshDir(this.t), join: await this.peer.invite('worker'), ...options }, timers)
     await this.until(`${name} is ready`, async () => (await this.peer.nodes.get(name)).state === 'ready')
     return worker
   }
@@ -133,11 +138,16 @@ async function play(scene: Scene, row: Row, cure: string | undefined): Promise<v
   await scene.startManager({ name: 'm1' })
   await scene.peer.namespaces.create({ name: 'team', allow: ['all'] })
   await row.cause(scene)
-  const isOurs = ({ id, remedy }: Problem) =>
-    id.split('/')[0] === row.topic && row.remedy.test(remedy.replaceAll('skein --namespace team ', 'skein '))
-  const { id, remedy } = await scene.until('the problem is listed', async () => (await scene.problems()).find(isOurs))
+  const isOurs = ({ id, title, detail, remedy }: Problem) =>
+    id.split('/')[0] === row.topic &&
+    (row.title?.test(title) ?? true) &&
+    (row.effect?.test(detail) ?? true) &&
+    row.remedy.test(remedy.replaceAll('skein --namespace team ', 'skein '))
+  const { id, detail, remedy } = await scene.until('the problem is listed', async () => (await scene.problems()).find(isOurs))
   const isListed = async () => (await scene.problems()).some((each) => each.id === id)
-  const commands = commandsIn(program, remedy).filter(({ name }) => row.skips?.[name] === undefined)
+  const commands = commandsIn(program, row.effect ? `${detail}; ${remedy}` : remedy).filter(
+    ({ name }) => row.skips?.[name] === undefined,
+  )
   t.strictSame(
     commands.flatMap(({ name, mistakes, missing }) => [...mistakes, ...missing].map((fault) => `${name}: ${fault}`)),
     [],

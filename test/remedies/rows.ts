@@ -2,6 +2,7 @@
 import '../../lib/features/backup/backup-file.js'
 import '../../lib/features/backup/off-site/calls.js'
 import { once } from 'node:events'
+import files from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { createQueue } from '../../lib/features/queues/index.js'
@@ -9,6 +10,7 @@ import { inlineDriver, makeFoundingToken, type RuntimeDriver, restoreBackup, res
 import { freshDir } from '../cluster/support.js'
 import { leaderOf, split } from '../cluster/test-nodes.js'
 import { freePorts, startCluster } from '../virtual/support.js'
+import { replaceBuiltIn } from './host-rows.js'
 import type { Row, Scene } from './play.js'
 import { create, taskOf, update } from './specs.js'
 
@@ -25,6 +27,16 @@ async function addSlowWorker(scene: Scene): Promise<void> {
     return await inline.prepare(task, signal)
   }
   await scene.addWorker('w1', { drivers: [{ ...inline, prepare }] })
+}
+
+/** Aborts an update after the only node that the earlier version may use has been paused. */
+async function abortWithoutNode(scene: Scene): Promise<void> {
+  await scene.addWorker('w1')
+  await create(scene, 'serve', { placement: onW1, update: { order: 'stop-first', progressDeadlineMs: 600_000 } }, true)
+  await update(scene, { task: taskOf('serve 2'), placement: {} })
+  await scene.pass(1_000)
+  await scene.peer.nodes.pause('w1')
+  await scene.app.services.abortRollout('web')
 }
 
 const services: readonly Row[] = [
@@ -106,6 +118,21 @@ const services: readonly Row[] = [
   },
   {
     topic: 'rollout',
+    name: 'a stuck rollback',
+    remedy: /or deploy a version that can run/,
+    cause: abortWithoutNode,
+    fix: ({ peer }) => peer.nodes.activate('w1'),
+  },
+  {
+    topic: 'rollout',
+    name: 'a rollback that has failed',
+    remedy: /run skein rollout resume/,
+    cause: abortWithoutNode,
+    cures: ['rollout resume'],
+    fix: ({ peer }) => peer.nodes.activate('w1'),
+  },
+  {
+    topic: 'rollout',
     name: 'an update that was rolled back without a failed task',
     remedy: /^see skein service ps \S+(?:$|; the next deploy)/,
     async cause(scene) {
@@ -184,6 +211,20 @@ const services: readonly Row[] = [
       scene.values.N = '5'
     },
     cures: ['service autoscale'],
+  },
+  {
+    topic: 'tasks',
+    name: 'a service that cannot be woken',
+    effect: /cannot be woken.*skein/,
+    remedy: /^see skein task why \S+$/,
+    async cause(scene) {
+      await addSlowWorker(scene)
+      await create(scene, 'serve', {
+        placement: onW1,
+        autoscale: { min: 0, max: 1, wakeTimeoutMs: 5_000, queue: { name: 'mail', target: 1 } },
+      })
+      await createQueue(scene.app, 'mail').add(1)
+    },
   },
   {
     topic: 'autoscale',
@@ -360,6 +401,24 @@ const cluster: readonly Row[] = [
       await scene.startManager({ dir })
     },
     cures: ['backups resume'],
+  },
+  {
+    topic: 'backup',
+    name: 'a target that refuses to delete',
+    remedy: /turn retention off/,
+    async cause(scene) {
+      const target = targetOf(scene)
+      scene.values.URL = target.url
+      replaceBuiltIn(scene, files, 'rm', (real) => async (path: string, options?: object) => {
+        if (pathToFileURL(path).href.startsWith(target.url) && path.includes('manifest')) throw new Error('permission denied')
+        await real(path, options)
+      })
+      await scene.peer.backups.schedule({ ...target, cron: '*/5 * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
+    },
+    cures: ['backups schedule'],
+    async resume({ t, peer }) {
+      t.has((await peer.backups.status()).schedule, { cron: '*/5 * * * *' }, 'the rest of the schedule stays')
+    },
   },
   {
     topic: 'rebuild',

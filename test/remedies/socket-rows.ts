@@ -54,6 +54,22 @@ export const socketRows: readonly Row[] = [
     fix: (scene) => update(scene, { task: taskOf('http') }),
   },
   {
+    topic: 'switch',
+    name: 'a route whose new service is not ready',
+    remedy: /see why it is not ready/,
+    async cause(scene) {
+      await startProxy(scene)
+      await create(scene, 'http', routed, true)
+      await create(scene, 'http', {
+        ...routed,
+        name: 'api',
+        routes: [{ host: 'localhost', path: '/api' }],
+        placement: { constraints: ['node.labels.api==yes'] },
+      })
+    },
+    fix: ({ app }) => app.services.update('api', (spec) => ({ ...spec, placement: {} })),
+  },
+  {
     topic: 'listener',
     name: 'a server that has stopped listening',
     remedy: /service logs \S+; skein service restart \S+ starts new tasks/,

@@ -3,22 +3,29 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { dataRows } from '../remedies/data-rows.js'
+import { hostRows } from '../remedies/host-rows.js'
 import { playAll, type World } from '../remedies/play.js'
 import { virtualRows } from '../remedies/rows.js'
 import { Calendar, dayMs } from './calendar.js'
 import { clock, connect } from './support.js'
 
 const calendar = new Calendar()
-t.afterEach(() => {
-  calendar.aheadMs = 0
-})
 
 const world: World = {
   clock,
   connect,
-  createPeer: (options) => createPeerOver(calendar.network(), { logger: silentLogger, ...options }),
+  createPeer(options, timers) {
+    const network = calendar.network()
+    return createPeerOver({ ...network, clock: { ...network.clock, ...timers } }, { logger: silentLogger, ...options })
+  },
   skipDays(days) {
     calendar.aheadMs += days * dayMs
   },
 }
-playAll(t, world, [...virtualRows, ...dataRows])
+
+t.test('printed remedies work', { timeout: 600_000 }, async (t) => {
+  t.afterEach(() => {
+    calendar.aheadMs = 0
+  })
+  playAll(t, world, [...virtualRows, ...dataRows, ...hostRows])
+})
