@@ -20,6 +20,7 @@ import {
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
 import { startGateOf } from '../../control/orchestrator/start-conditions.js'
+import { abortedOnRequest } from '../../model/legacy-text/markers.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -111,12 +112,16 @@ function rolloutProblem(
   const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
   const failed = { ...common, detail: presentedRollout.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
   if (phase === 'paused') {
-    const remedy = `${logsHint(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
+    const remedy =
+      rollback === undefined
+        ? `${logsHint(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
+        : `${logsHint(rollout.failedTask)}; then deploy a fixed version, or fix the cause and run skein rollout resume ${name}`
     return rollout.isPausedByRequest
       ? undefined
       : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
   }
-  if (rollback?.failure !== undefined && !rollout.isDismissed) {
+  // Whoever aborts a rollout knows of it.
+  if (rollback?.failure !== undefined && rollback.failure !== abortedOnRequest && !rollout.isDismissed) {
     const title = `The update of ${subject} failed, and ${phase === 'rolled-back' ? 'was' : 'is being'} rolled back`
     return {
       ...failed,
@@ -125,7 +130,11 @@ function rolloutProblem(
     }
   }
   if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || presentedRollout.endedAt !== undefined) return undefined
-  const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
+  // A rollback cannot be aborted.
+  const remedy =
+    rollback === undefined
+      ? `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
+      : `see skein rollout status ${name}; fix the cause, or deploy a version that can run`
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
 }
 

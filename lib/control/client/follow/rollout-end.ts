@@ -5,12 +5,13 @@
 
 import { nanoid } from 'nanoid'
 import { SkeinError } from '../../../base/errors.js'
+import { type ExcerptLine, excerptOf, excerptSourceLines } from '../../../model/tasks/log-excerpt.js'
 import { isUnderWay, requestedVersionOf } from '../../../model/tasks/rollout.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { isHeldBack, promotionError } from './canary-wait.js'
-import { exhaustedError, type ProgressCheck } from './progress.js'
+import { exhaustedError, type ProgressCheck, whereItRan } from './progress.js'
 
 /** The number of log lines in an error. */
 const lastLinesMax = 20
@@ -121,14 +122,14 @@ async function failedRolloutError(
 /** The error for a run of a job that has failed or has reached its deadline. */
 export async function failedRunError(
   caller: ControlCaller,
-  { name }: Service,
+  service: Service,
   tasks: readonly Task[],
   { specVersion, why }: { readonly specVersion: number; readonly why?: string | undefined },
 ): Promise<SkeinError> {
   const ofRun = tasks.filter((task) => task.specVersion === specVersion).sort((a, b) => b.generation - a.generation)
   const task = ofRun.find(({ exhausted }) => exhausted) ?? ofRun.find(({ observed }) => observed !== 'complete')
-  const tail = await lastOutput(caller, task)
-  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${name}: the run failed: ${why}${tail}`, { task })
+  const tail = (task ? whereItRan(service, task) : '') + (await lastOutput(caller, task))
+  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${service.name}: the run failed: ${why}${tail}`, { task })
 }
 
 /** The error for a first version or a job whose dependency or pre-deploy task failed. Neither has a rollout to report that. */
@@ -162,14 +163,15 @@ export async function lastOutput(caller: ControlCaller, task: Task | undefined):
 
 /** Never rejects. */
 export async function lastLines(caller: ControlCaller, task: string): Promise<readonly string[]> {
-  const lines: string[] = []
+  const lines: ExcerptLine[] = []
   try {
-    const request = { task, follow: false, tail: lastLinesMax }
-    for await (const { text } of caller.stream('logs', request, AbortSignal.timeout(linesWaitMs))) lines.push(text)
+    const request = { task, follow: false, tail: excerptSourceLines }
+    for await (const { stream, at, text } of caller.stream('logs', request, AbortSignal.timeout(linesWaitMs)))
+      lines.push({ stream, atMs: at.getTime(), text })
   } catch {
     // The lines only add detail to another error, which must not be hidden.
   }
-  return lines
+  return excerptOf(lines, lastLinesMax)
 }
 
 /** Replaces control characters, because the text ends up on terminals. */
