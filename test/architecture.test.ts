@@ -224,7 +224,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'features/backup/backup-file.ts',
     'features/backup/stored-runs.ts',
     'features/problems/service-health.ts',
-    'peer/peer.ts',
+    'peer/create-peer.ts',
     'peer/options.ts',
     'peer/directory/control-file-location.ts',
     'peer/directory/owner.ts',

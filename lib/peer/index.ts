@@ -6,7 +6,8 @@
  * @module
  */
 export { type ConnectOptions, connect } from './connect.js'
+export { createPeer } from './create-peer.js'
 export type { PeerOptions } from './options.js'
-export { createPeer, createPeerOver } from './peer.js'
+export { createPeerOver } from './peer.js'
 export { type ServedDashboard, serveDashboard } from './serve-dashboard.js'
 export type { Dashboard, Metrics, Peer, PeerEvents } from './types.js'

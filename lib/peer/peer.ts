@@ -1,48 +1,11 @@
-/**
- * Implements `createPeer`. A peer is a process that belongs to a cluster, as a manager or a worker. This file resolves the
- * options, chooses the thread that the peer runs in, and cleans up after a failed start. The peer itself is in `running-peer`.
- */
+/** Resolves a peer's options, starts it, and cleans up after a failed start. The peer itself is in `running-peer`. */
 import { hostname } from 'node:os'
-import { copyInput } from '../base/copy.js'
 import { systemRandom } from '../base/system.js'
-import { requireRealTimers } from '../base/timers.js'
 import { isModule, loadDrivers } from './driver-module.js'
-import { afterPredecessor } from './host/pm2-reload.js'
 import { type PeerOptions, resolvePeerOptions } from './options.js'
 import { startFailure } from './parts.js'
 import { type RemoteApp, RunningPeer } from './running-peer.js'
-import { hangMsOf } from './thread-options.js'
 import type { Peer, PeerNetwork } from './types.js'
-
-/**
- * Starts a peer: it restarts from `dir`, joins through `join`, or bootstraps a new cluster. Resolves when the peer is usable,
- * which means that a leader is known and the peer has a session with it.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_ABORTED
- * @throws {SkeinError} for the data directory: ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED
- *   (the passphrase is missing or wrong)
- * @throws {SkeinError} when joining: ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_UNREACHABLE,
- *   ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_REMOVED, ERR_SKEIN_ALREADY_EXISTS (the
- *   name is taken)
- * @throws {SkeinError} with `thread`: ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED
- * @example
- * import { createPeer } from 'skein'
- *
- * const peer = await createPeer({ dir: '.skein', listen: '0.0.0.0:7470', join: process.env.SKEIN_JOIN })
- * console.log(`${peer.name} is a ${peer.role}`)
- * process.once('SIGTERM', () => peer.stop())
- */
-export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
-  requireRealTimers()
-  const copy = copyInput(options, ['logger', 'drivers', 'machines'])
-  // `hangMs` is defined only with `thread: true`, which runs the peer in a worker thread.
-  const hangMs = hangMsOf(copy)
-  // During a `pm2 reload`, the start is retried until the previous instance has released the directory and the port.
-  return await afterPredecessor(copy, async () => {
-    if (hangMs === undefined) return await createPeerOver({}, copy)
-    const { createPeerInThread } = await import('./thread/threaded-peer.js')
-    return await createPeerInThread(copy, hangMs)
-  })
-}
 
 /** Like `createPeer`, over a custom network. Tests and the demo use it to inject faults. @throws as `createPeer` */
 export async function createPeerOver(network: PeerNetwork, options: PeerOptions): Promise<Peer> {

@@ -72,7 +72,7 @@ export function systemCliDeps(): CliDeps {
     connect: async (url, o) => (await import('../../peer/client/connect.js')).connect(url, o),
     findEngine: findEngineSocket,
     shutdownTimeoutMs: async () => ((await isHostStopping()) ? await ownStopTimeoutMs() : undefined),
-    createPeer: async (options) => (await import('../../peer/peer.js')).createPeer(options),
+    createPeer: async (options) => (await import('../../peer/create-peer.js')).createPeer(options),
     hasMemory: async () => (await import('../../peer/directory/control-file-location.js')).hasTmpfs(),
     runDemo: async (options) => (await import('./demo.js')).runDemo(options),
   }

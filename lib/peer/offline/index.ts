@@ -8,9 +8,26 @@
  */
 
 import { copyInput } from '../../base/copy.js'
-import type { RestoredCluster, RestoreRunOptions } from './restore.js'
+import type { RestoredCluster, RestoreOptions, RestoreRunOptions } from './restore.js'
 
-export { type RestoredCluster, type RestoreOptions, type RestoreRunOptions, restoreBackup } from './restore.js'
+export type { RestoredCluster, RestoreOptions, RestoreRunOptions } from './restore.js'
+
+/**
+ * Creates the directory of a new cluster's first manager from a backup. Start it with `createPeer({ dir })` or `skein up --dir`.
+ * A restore that fails leaves nothing behind.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no backup), ERR_SKEIN_LOCKED (another passphrase), ERR_SKEIN_CORRUPT (cut or
+ * changed), ERR_SKEIN_PRECONDITION (of a newer release, or the directory is not empty), ERR_SKEIN_DIR_IN_USE,
+ * ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+ * @example
+ * import { createPeer, restoreBackup } from 'skein'
+ *
+ * const { dir } = await restoreBackup('cluster.backup', { dir: '.skein', passphrase: 'a long passphrase' })
+ * const peer = await createPeer({ dir })
+ */
+export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
+  const copy = copyInput(options)
+  return await (await import('./restore.js')).restoreBackup(file, copy)
+}
 
 /**
  * Creates the directory of a new cluster's first manager from an off-site backup. Start the peer on it, and call

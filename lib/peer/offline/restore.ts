@@ -75,18 +75,7 @@ export interface RestoredCluster {
 /** Bytes read and loaded in one turn of the event loop. */
 const chunkBytes = 128 * 1024
 
-/**
- * Creates the directory of a new cluster's first manager from a backup. Start it with `createPeer({ dir })` or `skein up --dir`.
- * A restore that fails leaves nothing behind.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no backup), ERR_SKEIN_LOCKED (another passphrase), ERR_SKEIN_CORRUPT (cut or
- * changed), ERR_SKEIN_PRECONDITION (of a newer release, or the directory is not empty), ERR_SKEIN_DIR_IN_USE,
- * ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
- * @example
- * import { createPeer, restoreBackup } from 'skein'
- *
- * const { dir } = await restoreBackup('cluster.backup', { dir: '.skein', passphrase: 'a long passphrase' })
- * const peer = await createPeer({ dir })
- */
+/** Implements the public function of this name. */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
   rejectUnknownOptions('restoreBackup', options, [
     'dir',
