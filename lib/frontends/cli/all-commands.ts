@@ -1,5 +1,4 @@
 import { type Command, Option } from 'commander'
-import { createWithSession } from './command.js'
 import { addAccessCommands } from './commands/access.js'
 import { addCacheCommands } from './commands/cache.js'
 import { addCertificateCommands } from './commands/certificate.js'
@@ -42,6 +41,7 @@ import { addUpCommand } from './commands/up.js'
 import { addWebhookCommands } from './commands/webhook.js'
 import type { CliDeps } from './deps.js'
 import { addCompletionCommand } from './help/completion.js'
+import { createWithSession } from './with-session.js'
 
 /**
  * Registers the CLI's commands with commander. When you add one, also list it in `help/overview` and `help/examples`.

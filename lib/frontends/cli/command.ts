@@ -1,28 +1,16 @@
 /**
- * What all CLI commands share: the global options, and the wrapper that gives an action its `CliSession`, which holds the
+ * What all CLI commands share: the global options, and the type of an action that gets a `CliSession`, which holds the
  * connection to the cluster and the output.
  */
 import { type Command, type Help, Option, type OptionValues } from 'commander'
-import type { CliDeps } from './deps.js'
 import type { ExitCode } from './exit-codes.js'
 import { namespaceName, timeout } from './flags.js'
-import { CliSession, type SessionFlags } from './session.js'
+import type { CliSession, SessionFlags } from './session.js'
 
 /** Makes a command's action: opens a session from the shared flags, does the work, closes, and reports the exit code. */
 export type WithSession = <Args extends readonly unknown[]>(
   work: (session: CliSession, ...args: Args) => Promise<ExitCode>,
 ) => (...args: unknown[]) => Promise<void>
-
-export function createWithSession(deps: CliDeps, finish: (code: ExitCode) => void): WithSession {
-  return <Args extends readonly unknown[]>(work: (session: CliSession, ...args: Args) => Promise<ExitCode>) =>
-    async (...callArgs: unknown[]): Promise<void> => {
-      const command = callArgs.at(-1) as Command
-      await using session = new CliSession(deps, allOptions(command))
-      // commander passes the declared arguments, the options and the command. `Args` must match that declaration.
-      const args = callArgs.slice(0, -1) as unknown as Args
-      finish(await session.untilStopped(work(session, ...args)))
-    }
-}
 
 /** Flags given before the command group count too; those nearer the command win. */
 export function allOptions(command: Command): OptionValues & SessionFlags {

@@ -1,7 +1,6 @@
 import { Command } from 'commander'
 import { escapeControls } from '../../base/text/escape-controls.js'
 import { addSharedOptions, ownFlagsFirst } from './command.js'
-import { addUpCommand } from './commands/up.js'
 import type { CliDeps } from './deps.js'
 import { exitCodeHelp } from './exit-codes.js'
 import { exampleHelp } from './help/examples.js'
@@ -38,8 +37,9 @@ export async function buildProgram(deps: CliDeps, finish: (code: number) => void
   // Inherited by every subcommand made after it; lets `skein --format json node ls` and `skein node ls --format json` mean the same.
   program.enablePositionalOptions()
   addSharedOptions(program)
-  // `skein up` skips loading the other commands, because a peer's start-up time adds to every outage.
-  if (first === 'up') addUpCommand(program, deps, finish)
+  // These two skip loading the other commands. A peer's start-up time adds to every outage, and the demo is a first impression.
+  if (first === 'up') (await import('./commands/up.js')).addUpCommand(program, deps, finish)
+  else if (first === 'demo') (await import('./commands/demo.js')).addDemoCommand(program, deps, finish)
   else (await import('./all-commands.js')).addAllCommands(program, deps, finish, first)
   // This comes last, because subcommands would inherit it.
   return program.configureHelp({ formatHelp: overviewOf })

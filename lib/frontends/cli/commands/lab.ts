@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url'
 import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { parseListen } from '../../../overlay/transport/addresses.js'
-import { createWithSession } from '../command.js'
 import type { CliDeps } from '../deps.js'
 import { exitCodes } from '../exit-codes.js'
+import { createWithSession } from '../with-session.js'
 import { addLabCheckCommands } from './lab-check.js'
 
 /** The port is fixed so that links to runs, such as those in docs/guides/lab.md, work on every host. */

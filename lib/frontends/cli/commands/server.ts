@@ -15,7 +15,8 @@ import { collectPairs, collectValues, timeout } from '../flags.js'
 import { passphraseOf } from '../passphrase.js'
 import type { Column } from '../print/print.js'
 import type { CliSession } from '../session.js'
-import { addRestoreFlags, cautionOf, type RestoreFlags, rebuildPrinter, targetOf } from './data/rebuild.js'
+import { cautionOf, rebuildPrinter } from './data/rebuild.js'
+import { addRestoreFlags, type RestoreFlags, targetOf } from './data/restore-flags.js'
 
 export interface ServerFlags {
   readonly sshConfig?: string

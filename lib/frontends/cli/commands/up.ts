@@ -24,7 +24,7 @@ import { deservesRestart, permanentFailureExitCode } from '../restart.js'
 import { parseCommandLine } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import { readyNotifier } from '../systemd.js'
-import { addRestoreFlags, type RestoreFlags, targetOf } from './data/rebuild.js'
+import { addRestoreFlags, type RestoreFlags, targetOf } from './data/restore-flags.js'
 
 interface UpOptions extends EngineFlags, KubernetesFlags, RestoreFlags {
   readonly restoreNodes?: number

@@ -3,13 +3,12 @@
  * scales and updates the service, and checks the cluster after each step.
  */
 import { messageOf } from '../../../base/errors.js'
-import { loadStack } from '../../../features/stacks/compose/index.js'
-import { connect } from '../../../peer/client/connect.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { packageFile } from '../package-files.js'
 import { playAutoscaling } from './autoscaling.js'
 import type { DemoCluster, DemoContext, DemoTimes } from './context.js'
 import { DemoFleet } from './fleet.js'
+import { connect, loadStack, preload } from './late-imports.js'
 import { checkAllRespond, clientUrl, clientUrlOf, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 import { playRollouts } from './rollouts.js'
 import { playPartitions } from './silences.js'
@@ -41,7 +40,7 @@ export async function bootstrapDemoCluster(
 ): Promise<{ cluster: DemoCluster; leaderMs: number }> {
   const first = fleet.add('m1', 'manager')
   const others = [fleet.add('m2', 'manager'), fleet.add('m3', 'manager'), fleet.add('w1', 'worker'), fleet.add('w2', 'worker')]
-  const { invite } = await fleet.start(first)
+  const [{ invite }] = await Promise.all([fleet.start(first), preload()])
   if (invite === undefined) throw new Error('m1 gave no join strings')
   const leaderMs = performance.now()
   print('m1 bootstrapped the cluster and leads')
@@ -57,7 +56,7 @@ export async function bootstrapDemoCluster(
 }
 
 export async function deployWeb(cluster: Cluster, { port }: DemoTraffic): Promise<void> {
-  const { services } = await loadStack(stackFile, { stack: 'demo' })
+  const { services } = await loadStack(stackFile, 'demo')
   for (const spec of services) await cluster.services.create({ ...spec, ports: [port] })
 }
 

@@ -1,7 +1,8 @@
 /** The demo's network partitions: a node that is briefly cut off keeps its tasks, and no task starts twice. */
-import { connect } from '../../../peer/client/connect.js'
+
 import type { DemoCluster, DemoContext } from './context.js'
 import type { DemoFleet, DemoPeer } from './fleet.js'
+import { connect } from './late-imports.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 
 /** How long a host is cut off: long enough for an election, but too short for its tasks to be rescheduled. */

@@ -15,7 +15,7 @@ import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
 import { type CliSession, dataDir, passphraseIn } from '../../session.js'
 import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
-import { skipJobsFlag } from './rebuild.js'
+import { skipJobsFlag } from './restore-flags.js'
 
 export function addBackupCommands(program: Command, withSession: WithSession): void {
   const passphrase = 'reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin'

@@ -4,13 +4,13 @@
  */
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'
-import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
+import { scheduleDefaults } from '../../../../model/data/off-site.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { invalidOption } from '../../../../model/options.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
-import type { BackupPlan, BackupRun, BackupTarget, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
+import type { BackupPlan, BackupRun, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
 import { addSharedOptions, formatOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count } from '../../flags.js'
@@ -18,6 +18,7 @@ import { passphraseOf } from '../../passphrase.js'
 import { backupLines } from '../../print/backup-lines.js'
 import { age, type Column } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
+import { targetAt } from './restore-flags.js'
 
 interface ScheduleFlags {
   readonly cron?: string
@@ -195,10 +196,6 @@ async function verify(session: CliSession, url: string, flags: { readonly run?: 
   for (const line of omissionLines(run)) output.print(line)
   output.value(run, `✔ ${runText(run)}; all data verified`, run.name)
   return exitCodes.done
-}
-
-export function targetAt({ env }: CliSession['deps'], url: string): BackupTarget {
-  return { url, s3: s3From(env) }
 }
 
 /**

@@ -15,7 +15,8 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { lineOfStdin } from '../../passphrase.js'
 import { type CliSession, passphraseIn } from '../../session.js'
 import { restoredClusterLines, stdinOf } from './backup.js'
-import { cautionOf, type RestoreFlags, rebuildPrinter } from './rebuild.js'
+import { cautionOf, rebuildPrinter } from './rebuild.js'
+import type { RestoreFlags } from './restore-flags.js'
 
 interface Flags extends RestoreFlags {
   readonly name?: string

@@ -1,13 +1,12 @@
 /**
- * The flags and progress output for disaster recovery ("rebuild"), which `skein up --restore` and `skein server add --restore`
- * share. Also implements `skein rehearsal`, which manages a test restore.
+ * The progress output for disaster recovery ("rebuild"), which `skein up --restore` and `skein server add --restore` share.
+ * Also implements `skein rehearsal`, which manages a test restore.
  */
 
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
 import { commandText } from '../../../../base/text/command-text.js'
 import { shellName } from '../../../../model/data/volume.js'
-import { invalidOption } from '../../../../model/options.js'
 import { resolveDependency } from '../../../../model/spec/order.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
@@ -19,38 +18,8 @@ import { amountText } from '../../print/transfer-progress.js'
 import type { CliSession } from '../../session.js'
 import { hasEnded } from '../compose/deployed.js'
 import { showWait, type WaitFlags } from '../services/service-wait.js'
-import { targetAt } from './backups.js'
-
-export interface RestoreFlags {
-  readonly restore?: string
-  readonly run?: string
-  readonly rehearse?: true
-  readonly skipCompletedJobs?: true
-}
-
-export const skipJobsFlag = ['--skip-completed-jobs', 'do not run the jobs again that had completed before the backup'] as const
 
 const progressEveryMs = 5_000
-
-export function addRestoreFlags(command: Command): Command {
-  return command
-    .option(
-      '--restore <url>',
-      'restore the cluster from an off-site backup (disaster recovery); reads the passphrase from SKEIN_PASSPHRASE or stdin',
-    )
-    .addOption(new Option('--run <name>', 'with --restore: the backup to restore (default: the newest complete one)'))
-    .addOption(
-      new Option('--rehearse', 'with --restore: run a test restore, with services, schedules, ACME and the webhook paused'),
-    )
-    .option(skipJobsFlag[0], `with --restore: ${skipJobsFlag[1]}`)
-}
-
-/** Undefined without `--restore`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function targetOf(deps: CliDeps, { restore: url, run, rehearse, skipCompletedJobs }: RestoreFlags) {
-  if (url === undefined && (run ?? rehearse ?? skipCompletedJobs) !== undefined)
-    throw invalidOption('restore', 'name the target with --restore URL', url)
-  return url === undefined ? undefined : targetAt(deps, url)
-}
 
 /** @param context The test cluster's context, if it has one. */
 export function cautionOf(isRehearsal: boolean, context?: string): string {

@@ -25,7 +25,7 @@ import type { Column } from '../../print/print.js'
 import { amountText, TransferProgress } from '../../print/transfer-progress.js'
 import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
-import { targetAt } from './backups.js'
+import { targetAt } from './restore-flags.js'
 import { withVolumeName } from './volume-name.js'
 
 export function addTransferCommands(volume: Command, withSession: WithSession): void {
