@@ -11,7 +11,7 @@ const root = dirname(import.meta.dirname)
 const flag = { type: 'boolean' }
 const { values: flags } = parseArgs({ options: { package: flag, 'if-stale': flag, 'test-deps': flag } })
 
-const bundlers = ['bundle', 'commonjs', 'es-modules', 'few-chunks', 'pages'].map((name) => `scripts/${name}.mjs`)
+const bundlers = ['bundle', 'commonjs', 'es-modules', 'few-chunks', 'pages', 'public-types'].map((name) => `scripts/${name}.mjs`)
 const packageSources = ['lib', ...bundlers, 'package.json', 'tsconfig.json', 'tsconfig.lib.json', 'tsconfig.pages.json']
 const testSources = [...packageSources, 'test', 'bench', 'examples', 'scripts/test-programs.mjs', 'tsconfig.tests.json']
 

@@ -1,11 +1,12 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
 // Importing fifty files instead of hundreds halves the cost of a start.
-import { chmodSync, copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { bundleCommonJs } from './commonjs.mjs'
 import { bundled, bundleModules, required } from './es-modules.mjs'
 import { chunkFileName, fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
+import { publicTypes } from './public-types.mjs'
 
 /** Entries by file name. All land in one folder, so a program that is started by path lies beside its starter, as in lib/. */
 const entries = {
@@ -29,11 +30,9 @@ const entries = {
   testing: 'lib/lab/testing/index.ts',
   cli: 'lib/frontends/cli/main.ts',
   'peer-process': 'lib/frontends/cli/demo/peer-process.ts',
-  'skein-proxy': 'lib/runtime/ingress/skein-proxy.ts',
   'skein-thread': 'lib/peer/thread/skein-thread.ts',
-  janitor: 'lib/frontends/cli/demo/janitor.ts',
 }
-const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'skein-thread', 'janitor'])
+const programs = new Set(['cli', 'peer-process', 'skein-thread'])
 const libraries = Object.keys(entries).filter((name) => !programs.has(name))
 
 /** Needs the declarations that tsc wrote to dist/lib/. */
@@ -42,6 +41,10 @@ export async function bundle(root) {
   rmSync(out, { recursive: true, force: true })
   await bundleModules(root, entries, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
   chmodSync(join(out, 'cli.js'), 0o755)
+  // Every node runs it. It needs a sixth of the code in the chunks that it would share with the peer.
+  await bundleModules(root, 'lib/runtime/ingress/skein-proxy.ts', { dir: out, codeSplitting: false })
+  // It starts beside the demo's first peer, and needs one function of the demo.
+  await bundleModules(root, 'lib/frontends/cli/demo/janitor.ts', { dir: out, codeSplitting: false })
   // It runs in a container that sees no package.
   await bundleModules(root, 'lib/runtime/files/mirror/skein-mover.ts', { dir: out, codeSplitting: false })
   // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.
@@ -57,25 +60,16 @@ export async function bundle(root) {
   await Promise.all([bundlePages(root), bundleCommonJs(root, out, libraries)])
   writeFileSync(join(out, 'traced.cjs'), tracedFiles(out))
   const types = join(out, 'types')
-  const copied = new Set()
-  // An ES module may import CommonJS types, but under `node16` not the reverse. Two sets would make each class two types.
-  for (const name of libraries) {
-    const module = entries[name].replace(/\.ts$/, '')
-    copyTypes(join(root, 'dist', `${module}.d.ts`))
-    writeFileSync(join(types, `${relative('lib', module)}.d.mts`), `export * from './${basename(module)}.js'\n`)
-  }
-  writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
-
-  /** Copies a declaration file and every file that it refers to. */
-  function copyTypes(file) {
-    if (copied.has(file)) return
-    copied.add(file)
-    const target = join(types, relative(join(root, 'dist', 'lib'), file))
+  const modules = libraries.map((name) => relative('lib', entries[name]).replace(/\.ts$/, ''))
+  const compiled = join(root, 'dist', 'lib')
+  for (const [file, text] of publicTypes(modules.map((module) => join(compiled, `${module}.d.ts`)))) {
+    const target = join(types, relative(compiled, file))
     mkdirSync(dirname(target), { recursive: true })
-    copyFileSync(file, target)
-    for (const [, path] of readFileSync(file, 'utf8').matchAll(/\b(?:from|import)\s*\(?['"](\.[^'"]+)\.js['"]/g))
-      copyTypes(join(dirname(file), `${path}.d.ts`))
+    writeFileSync(target, text)
   }
+  // An ES module may import CommonJS types, but under `node16` not the reverse. Two sets would make each class two types.
+  for (const module of modules) writeFileSync(join(types, `${module}.d.mts`), `export * from './${basename(module)}.js'\n`)
+  writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
 }
 
 /**

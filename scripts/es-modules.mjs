@@ -37,8 +37,9 @@ export async function bundleModules(root, input, output) {
     preserveEntrySignatures: 'allow-extension',
     checks: { pluginTimings: false, ineffectiveDynamicImport: false },
     plugins: [packages(root), imports(root)],
+    // V8 keeps a file with one wide character at two bytes for each.
     // Comments would be a twelfth of the package, and the declarations have them already.
-    output: { format: 'esm', sourcemap: true, comments: false, hashCharacters: 'base36', ...output },
+    output: { format: 'esm', sourcemap: true, comments: false, charset: 'ascii', hashCharacters: 'base36', ...output },
   })
 }
 

@@ -2,13 +2,14 @@
  * Tests the published npm package in dist/npm: its exports, size, type declarations and bundles. Other tests run the compiled
  * modules without bundling.
  */
+import { isAscii } from 'node:buffer'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { documents } from './documents.js'
-import { loadedBytes } from './support/loaded-bytes.js'
+import { bytesLoadedBy, loadedBytes } from './support/loaded-bytes.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const { exports, bin, version, files, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
@@ -62,7 +63,7 @@ t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }
 
 /** Kilobytes that each entry may load, about a tenth above its size. One misplaced chunk adds more; see scripts/few-chunks.mjs. */
 const loadedMax: Readonly<Record<string, number>> = {
-  '.': 2_650,
+  '.': 1_900,
   './raft': 440,
   './raft/core': 90,
   './drivers': 630,
@@ -77,7 +78,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-session': 200,
   './fastify-session': 110,
   './express-rate-limit': 110,
-  './servers': 5_500,
+  './servers': 1_850,
   './sim': 190,
   './testing': 1_090,
 }
@@ -101,6 +102,52 @@ function importsOf(file: string, { withLazy = false } = {}): ReadonlySet<string>
   }
   return found
 }
+
+/** Kilobytes of skein's own files that each program may load before its first statement runs. */
+const programMax: Readonly<Record<string, number>> = {
+  'cli.js': 115,
+  'janitor.js': 5,
+  'peer-process.js': 2_400,
+  'skein-grader.js': 130,
+  'skein-mover.js': 40,
+  'skein-proxy.js': 360,
+  'skein-thread.js': 1_250,
+}
+
+t.test('no program loads more code than its size limit', async (t) => {
+  const ofEntries = Object.values(exports).flatMap((target) => (typeof target === 'string' ? [] : basename(target.default)))
+  const programs = readdirSync(published).filter(
+    (file) => existsSync(join(published, `${file}.map`)) && !/-[a-z\d]{8}\.js$/.test(file) && !ofEntries.includes(file),
+  )
+  t.strictSame(programs.toSorted(), Object.keys(programMax))
+  for (const program of programs) {
+    const own = [...importsOf(program)].filter((file) => file.startsWith('.'))
+    const loaded = Math.ceil(own.reduce((sum, file) => sum + statSync(join(published, file)).size, 0) / 1_000)
+    t.ok(loaded <= (programMax[program] ?? 0), `${program} loads ${loaded} kB, and may load ${programMax[program]}`)
+  }
+})
+
+t.test('no start loads more code than its size limit, late imports and other packages included', async (t) => {
+  const [cli, peer] = [join(published, 'cli.js'), "await (await (await import('skein')).createPeer()).stop()"]
+  for (const [name, most, ...args] of [
+    ['a manager', 5_400, '--input-type=module', '-e', peer],
+    ['a proxy', 660, join(published, 'skein-proxy.js')],
+    ['skein up', 420, cli, 'up', '--help'],
+    ['skein demo', 255, cli, 'demo', '--help'],
+    ['any other command', 1_170, cli, 'service', 'ls', '--help'],
+  ] as const) {
+    const loaded = Math.ceil(bytesLoadedBy(args, root) / 1_000)
+    t.ok(loaded > 0 && loaded <= most, `${name} loads ${loaded} kB, and may load ${most}`)
+  }
+})
+
+t.test('the bundles are ASCII, because one wide character makes V8 keep a whole file at two bytes for each', async (t) => {
+  const files = readdirSync(published).filter((file) => /\.c?js$/.test(file))
+  t.strictSame(
+    files.filter((file) => !isAscii(readFileSync(join(published, file)))),
+    [],
+  )
+})
 
 t.test("an app's bundler never reaches the CLI, which webpack cannot compile", async (t) => {
   for (const file of ['index.js', 'queue.js', 'drivers.js']) {
@@ -164,8 +211,10 @@ t.test('the bundles import each other without cycles, and never for side effects
 })
 
 t.test('no module is bundled twice', async (t) => {
-  // The volume mover and the grader are standalone programs that load no other file.
-  const files = readdirSync(published).filter((file) => file.endsWith('.js') && !/^skein-(mover|grader)\.js$/.test(file))
+  // These are standalone programs that load no other file of skein.
+  const files = readdirSync(published).filter(
+    (file) => file.endsWith('.js') && !/^(skein-(mover|grader|proxy)|janitor)\.js$/.test(file),
+  )
   const locations = new Map<string, Set<string>>()
   for (const file of files) {
     for (const [, module] of readFileSync(join(published, file), 'utf8').matchAll(/^\/\/ (lib\/\S+\.ts)$/gm))
@@ -177,6 +226,17 @@ t.test('no module is bundled twice', async (t) => {
     [],
     'a class that is bundled twice would break instanceof',
   )
+})
+
+t.test('createPeer asks for a restart if the package was deleted after its import', async (t) => {
+  const dir = t.testdir({ 'package.json': readFileSync(join(root, 'package.json')) })
+  cpSync(published, join(dir, 'dist', 'npm'), { recursive: true, filter: (path) => !path.endsWith('.map') })
+  const program = `
+    const { createPeer } = await import('skein')
+    ;(await import('node:fs')).rmSync('dist', { recursive: true })
+    for (const thread of [false, true]) console.log(await createPeer({ thread }).catch(({ code }) => code))`
+  const printed = execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd: dir, encoding: 'utf8' })
+  t.equal(printed, 'ERR_SKEIN_REPLACED\nERR_SKEIN_REPLACED\n')
 })
 
 t.test('the packaged CLI prints its version', async (t) => {
