@@ -1,51 +1,72 @@
-/** This build beside the last release. It fails for a row that is worse by more than 15 %. Options: --only NAMES --runs N --format json. */
+/**
+ * Compares each row of this build with the best earlier release, and fails if one is worse by more than 15 %.
+ * Options: --only PARTS, --runs N, --format json, and --against RELEASE to compare all rows with one release.
+ */
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { ReleaseYard } from '../test/cluster/releases.js'
-import { lacksRelease, lastRelease } from '../test/support/earlier-releases.js'
-import type { ComparedRow } from './releases/comparison.js'
-import { callRows, idleRows, routeRows, startRows, taskRows } from './releases/measures.js'
-import { proxyRows, tunnelRows } from './releases/traffic.js'
+import { type EarlierRelease, earlierReleases } from '../test/support/earlier-releases.js'
+import { type Baseline, baselines } from './releases/baselines.js'
+import { type ComparedRow, type Comparison, compared, type Pair } from './releases/comparison.js'
+import { callRows, idleRows, routeRows, taskRows } from './releases/measures.js'
+import { demoRows, proxyStartRows, startRows } from './releases/start-up.js'
+import { proxyRows, relayRows, tunnelRows } from './releases/traffic.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
-const withoutRelease = lacksRelease(lastRelease)
 const text = { type: 'string' } as const
-const { only, ...shared } = parseArgs({ options: { only: text, format: text, runs: text } }).values
+const { only, against, ...shared } = parseArgs({ options: { only: text, against: text, format: text, runs: text } }).values
 const { format, runs } = readArguments(
   Object.entries(shared).flatMap(([name, value]) => [`--${name}`, value]),
   3,
 )
-const parts = new Map(
-  Object.entries({
-    start: startRows,
-    idle: idleRows,
-    calls: callRows,
-    route: routeRows,
-    tunnel: tunnelRows,
-    proxy: proxyRows,
-    tasks: taskRows,
-  }),
-)
-const chosen = only?.split(',') ?? [...parts.keys()]
-if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
-if (withoutRelease) throw new Error(withoutRelease)
+const parts: Record<keyof typeof baselines, (builds: Pair<string>, runs: number) => Promise<Comparison[]>> = {
+  start: startRows,
+  'proxy-start': proxyStartRows,
+  demo: demoRows,
+  idle: idleRows,
+  calls: callRows,
+  route: routeRows,
+  tunnel: tunnelRows,
+  proxy: proxyRows,
+  tasks: taskRows,
+}
+const chosen = (only?.split(',') ?? Object.keys(parts)) as (keyof typeof parts)[]
+if (!chosen.every((name) => name in parts)) throw new Error(`--only ${only}: expected some of ${Object.keys(parts).join()}`)
+const onlyRelease = earlierReleases.find((release) => release === against)
+if (against !== onlyRelease) throw new Error(`--against ${against}: expected one of ${earlierReleases.join()}`)
 
-function withSpread(row: Row | ComparedRow): Row {
+const ours = join(import.meta.dirname, '..', 'npm')
+
+/** Runs a part beside one release, and keeps the rows for which that release is the baseline. */
+async function rowsBeside(release: EarlierRelease, part: keyof typeof parts): Promise<ComparedRow[]> {
+  const yard = new ReleaseYard(release)
+  try {
+    const comparisons = await parts[part]({ ours, released: dirname(yard.cli(release)) }, runs)
+    return comparisons.flatMap((comparison) => {
+      const baseline: Baseline | undefined = onlyRelease ? { release } : baselines[part][comparison.name]
+      if (baseline === undefined) throw new Error(`baselines.ts names no release for "${comparison.name}"`)
+      return baseline.release === release ? compared(comparison, baseline) : []
+    })
+  } finally {
+    await yard.close()
+  }
+}
+
+function withDetails(row: Row | ComparedRow): Row {
   if (!('spread' in row)) return row
   const [ours, released] = [row.spread.ours, row.spread.released].map((part) => Math.round(100 * part))
   return { ...row, figure: `${row.figure} (spread ${ours} % / ${released} %)` }
 }
 
-const yard = new ReleaseYard(lastRelease)
-try {
-  const builds = { ours: join(import.meta.dirname, '..', 'npm'), released: dirname(yard.cli(lastRelease)) }
-  const report = { machine: machine(), rows: [] as Row[] }
-  for (const name of chosen) report.rows.push(...(await rowsOrFault(name, () => parts.get(name)!(builds, runs))))
-  print(format === 'json' ? report : { ...report, rows: report.rows.map(withSpread) }, format, [
-    `The rival is release ${lastRelease}. Both builds take turns, and each figure is a median. The ratio is this build / the rival.`,
-    'The spread is the distance between the quartiles, for this build / the rival. The 100,000 tasks run once on each side.',
-  ])
-  process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1
-} finally {
-  await yard.close()
+const rows: (Row | ComparedRow)[] = []
+for (const part of chosen) {
+  for (const release of onlyRelease ? [onlyRelease] : new Set(Object.values(baselines[part]).map(({ release }) => release)))
+    rows.push(...(await rowsOrFault(`${part} beside ${release}`, () => rowsBeside(release, part))))
+  if (part === 'tunnel') rows.push(...(await rowsOrFault('the relay', () => relayRows(ours, runs))))
 }
+print({ machine: machine(), rows: format === 'json' ? rows : rows.map(withDetails) }, format, [
+  'The bar names the rival. Both builds take turns, and each figure is a median. The ratio is this build / the rival.',
+  'The spread is the distance between the quartiles, for this build / the rival. The 100,000 tasks run once on each side.',
+  ...rows.flatMap((row) => ('cause' in row ? `Already worse: ${row.figure}. ${row.cause}` : [])),
+])
+process.exitCode = rows.every(({ ok }) => ok !== false) ? 0 : 1

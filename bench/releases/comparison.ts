@@ -1,19 +1,24 @@
 /** Takes samples of two builds in turn, and checks this build beside the released one. */
 import { median, percentile, type Row } from '../report.js'
+import type { Baseline } from './baselines.js'
 
 export interface Pair<T> {
   readonly ours: T
   readonly released: T
 }
 
-export interface ComparedMetric {
+export interface Comparison {
   readonly name: string
   readonly better: 'more' | 'less'
+  readonly samples: Pair<readonly number[]>
   /** A difference up to this size is below what the method can measure, and never fails the row. */
   readonly resolution?: number
 }
 
 export interface ComparedRow extends Row {
+  readonly release: string
+  /** Why the row is already worse than that release. */
+  readonly cause?: string
   /** The distance between the quartiles of each side's samples, as a part of their median. */
   readonly spread: Pair<number>
 }
@@ -39,16 +44,20 @@ export function eachOf<From, To>({ ours, released }: Pair<readonly From[]>, pick
   return { ours: ours.map(pick), released: released.map(pick) }
 }
 
-export function compared({ name, better, resolution = 0 }: ComparedMetric, samples: Pair<readonly number[]>): ComparedRow {
+export function compared({ name, better, samples, resolution = 0 }: Comparison, { release, behind }: Baseline): ComparedRow {
   const [ours, released] = [median(samples.ours), median(samples.released)]
-  const worseBy = better === 'more' ? released - ours : ours - released
+  const ratio = behind?.ratio ?? 1
+  const worseBy = better === 'more' ? ratio * released - ours : ours - ratio * released
+  const bound = rounded(ratio * (better === 'more' ? 1 - worseMax : 1 + worseMax))
   return {
     figure: name,
     skein: rounded(ours),
     rival: rounded(released),
     ratio: released === 0 ? null : Math.round((ours / released) * 100) / 100,
-    bar: better === 'more' ? `≥ ${1 - worseMax}× rival` : `≤ ${1 + worseMax}× rival`,
-    ok: worseBy <= Math.max(resolution, worseMax * released),
+    bar: Number.isFinite(resolution) ? `${better === 'more' ? '≥' : '≤'} ${bound}× ${release}` : `none; beside ${release}`,
+    ok: worseBy <= Math.max(resolution, worseMax * ratio * released),
+    release,
+    ...(behind && { cause: behind.cause }),
     spread: { ours: spreadOf(samples.ours), released: spreadOf(samples.released) },
   }
 }

@@ -1,9 +1,10 @@
 /** What `bench:releases` measures. Each part takes the folders of two builds, and uses only their public API. */
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { Agent, get } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import type * as skein from '../../lib/index.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
@@ -13,7 +14,7 @@ import { lockTimesMs, putsPerSecond } from '../apps/loads.js'
 import { runTasks } from '../many-tasks/run.js'
 import { converged, firstResponse, webTask } from '../reach/cluster.js'
 import { median } from '../report.js'
-import { alternate, type ComparedRow, compared, eachOf, type Pair } from './comparison.js'
+import { alternate, type Comparison, eachOf, type Pair } from './comparison.js'
 
 type Builds = Pair<string>
 
@@ -22,28 +23,10 @@ const entryOf = (build: string): string => pathToFileURL(join(build, 'index.js')
 /** Many short rounds let both sides meet the same changes in the machine's speed. */
 const roundMs = 400
 
-export async function startRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
-  const program = fileURLToPath(new URL('start.js', import.meta.url))
-  const starts = await alternate(builds, 5 * runs, async (build) => {
-    const { stdout } = await run(process.execPath, [program, entryOf(build)])
-    return JSON.parse(stdout) as { wallMs: number; cpuMs: number }
-  })
-  return [
-    compared(
-      { name: 'import and createPeer, ms', better: 'less' },
-      eachOf(starts, ({ wallMs }) => wallMs),
-    ),
-    compared(
-      { name: 'import and createPeer, processor ms', better: 'less' },
-      eachOf(starts, ({ cpuMs }) => cpuMs),
-    ),
-  ]
-}
-
-export async function idleRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+export async function idleRows(builds: Builds, runs: number): Promise<Comparison[]> {
   await using ours = await clusterOf(builds.ours)
   await using released = await clusterOf(builds.released)
-  const rows: ComparedRow[] = []
+  const rows: Comparison[] = []
   const apps = {
     leader: { ours: ours.leader, released: released.leader },
     worker: { ours: await ours.apps.add('worker'), released: await released.apps.add('worker') },
@@ -58,27 +41,26 @@ export async function idleRows(builds: Builds, runs: number): Promise<ComparedRo
       return { percent: (100 * (cpuMs - before.cpuMs)) / forMs, megabytes }
     })
     rows.push(
-      compared(
-        { name: `an idle ${role}, resident MB`, better: 'less' },
-        eachOf(usages, ({ megabytes }) => megabytes),
-      ),
-      compared(
-        { name: `an idle ${role}, % of a core`, better: 'less', resolution: 0.1 },
-        eachOf(usages, ({ percent }) => percent),
-      ),
+      { name: `an idle ${role}, resident MB`, better: 'less', samples: eachOf(usages, ({ megabytes }) => megabytes) },
+      {
+        name: `an idle ${role}, % of a core`,
+        better: 'less',
+        resolution: 0.1,
+        samples: eachOf(usages, ({ percent }) => percent),
+      },
     )
   }
   return rows
 }
 
-export async function callRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+export async function callRows(builds: Builds, runs: number): Promise<Comparison[]> {
   await using ours = await clusterOf(builds.ours)
   await using released = await clusterOf(builds.released)
   type Side = typeof ours
   const puts = (clients: number) => (side: Side) =>
     putsPerSecond((key, value) => side.client.kv.put(key, value), { clients, forMs: roundMs })
   const reads = (side: Side) => putsPerSecond((key) => side.client.kv.get(key), { clients: 16, forMs: roundMs })
-  const rows: ComparedRow[] = []
+  const rows: Comparison[] = []
   for (const [name, better, sample] of [
     ['kv.put over connect(), 64 clients, a second', 'more', puts(64)],
     ['kv.put over connect(), 16 clients, a second', 'more', puts(16)],
@@ -87,39 +69,38 @@ export async function callRows(builds: Builds, runs: number): Promise<ComparedRo
     ['a lock acquired and released, ms', 'less', async (side: Side) => median(await lockTimesMs(side.client, 100))],
     ['jobs a second', 'more', (side: Side) => side.leader.call('jobs', 3_000)],
   ] as const) {
+    // The first releases have no locks or queues.
+    if (name.includes('lock') && released.client.locks === undefined) continue
+    if (name.includes('jobs') && !existsSync(join(builds.released, 'queue.js'))) continue
     await alternate({ ours, released }, 4, sample) // V8 compiles the hot code meanwhile
-    rows.push(compared({ name, better }, await alternate({ ours, released }, 5 * runs, sample)))
+    rows.push({ name, better, samples: await alternate({ ours, released }, 5 * runs, sample) })
   }
   const commands = await alternate({ ours, released }, 5 * runs, async ({ build, url }) => {
     const beganMs = performance.now()
     await run(process.execPath, [join(build, 'cli.js'), 'service', 'ls'], { env: { ...process.env, SKEIN_CONNECT: url } })
     return performance.now() - beganMs
   })
-  return [...rows, compared({ name: 'skein service ls, ms', better: 'less' }, commands)]
+  return [...rows, { name: 'skein service ls, ms', better: 'less', samples: commands }]
 }
 
-export async function routeRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+export async function routeRows(builds: Builds, runs: number): Promise<Comparison[]> {
   await using ours = await siteOf(builds.ours)
   await using released = await siteOf(builds.released)
   const sample = ({ request }: typeof ours) => putsPerSecond(request, { clients: 32, forMs: roundMs })
   await alternate({ ours, released }, 8, sample)
-  return [
-    compared({ name: 'requests by route, a second', better: 'more' }, await alternate({ ours, released }, 5 * runs, sample)),
-  ]
+  return [{ name: 'requests by route, a second', better: 'more', samples: await alternate({ ours, released }, 5 * runs, sample) }]
 }
 
 /** One run for each side, whatever `runs` is: a run takes most of a minute. */
-export async function taskRows(builds: Builds): Promise<ComparedRow[]> {
+export async function taskRows(builds: Builds): Promise<Comparison[]> {
   const runs = await alternate(builds, 1, (build) => runTasks(join(build, 'index.js'), 100_000, 20))
   return [
-    compared(
-      { name: '100,000 tasks run, s', better: 'less' },
-      eachOf(runs, ({ seconds }) => seconds),
-    ),
-    compared(
-      { name: "a manager's memory for each task, bytes", better: 'less' },
-      eachOf(runs, ({ bytesPerTask }) => bytesPerTask),
-    ),
+    { name: '100,000 tasks run, s', better: 'less', samples: eachOf(runs, ({ seconds }) => seconds) },
+    {
+      name: "a manager's memory for each task, bytes",
+      better: 'less',
+      samples: eachOf(runs, ({ bytesPerTask }) => bytesPerTask),
+    },
   ]
 }
 

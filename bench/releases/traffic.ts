@@ -1,14 +1,14 @@
 /** Measures traffic between two hosts, and the memory of the proxy that clients enter. Linux only. */
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { Agent } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { putsPerSecond } from '../apps/loads.js'
 import { firstResponse, webTask } from '../reach/cluster.js'
 import { median, type Row, timesRival } from '../report.js'
-import { alternate, compared, type Pair } from './comparison.js'
+import { alternate, type Comparison, type Pair } from './comparison.js'
 import { requestRoute } from './measures.js'
+import { proxyUsage } from './proxy-usage.js'
 import { hopsProgram, type Network, startHop, twoHosts } from './two-hosts.js'
 
 const task = { command: [process.execPath, hopsProgram, 'task'] }
@@ -16,31 +16,28 @@ const task = { command: [process.execPath, hopsProgram, 'task'] }
 const rampMs = 400
 const sampleMs = 700
 
-export async function tunnelRows(builds: Pair<string>, runs: number): Promise<Row[]> {
-  const rounds = 2 * runs + 1
+export async function tunnelRows(builds: Pair<string>, runs: number): Promise<Comparison[]> {
   const over = async (network: Network, sample: typeof megabits) => {
     await using ours = await twoHosts(builds.ours, task, network)
     await using released = await twoHosts(builds.released, task, network)
-    return await medians({ ours: ours.port, released: released.port }, rounds, sample)
+    return await warmSamples({ ours: ours.port, released: released.port }, runs, sample)
   }
-  const near = await againstRelay(builds.ours, rounds)
   const far = await over({ roundTripMs: 20, megabits: Number.POSITIVE_INFINITY }, megabits)
   const narrow = await over({ roundTripMs: 20, megabits: 100 }, pingDuringTransferMs)
   return [
-    timesRival('one stream, Mbit/s (rival: a bare TLS relay)', ...near, 0.75, 'more'),
-    timesRival('one stream at 20 ms, Mbit/s', ...far, 0.85, 'more'),
-    timesRival('ping-pong during a transfer at 20 ms and 100 Mbit/s, ms', ...narrow, 1.5, 'less'),
+    { name: 'one stream at 20 ms, Mbit/s', better: 'more', samples: far },
+    { name: 'ping-pong during a transfer at 20 ms and 100 Mbit/s, ms', better: 'less', samples: narrow },
   ]
 }
 
-export async function proxyRows(builds: Pair<string>, runs: number): Promise<Row[]> {
+export async function proxyRows(builds: Pair<string>, runs: number): Promise<Comparison[]> {
   await using ours = await twoHosts(builds.ours, webTask)
   await using released = await twoHosts(builds.released, webTask)
   const sides = { ours, released }
   const agent = new Agent({ keepAlive: true })
-  const memoryAfter = async (name: string, work: (side: typeof ours) => Promise<unknown>) => {
-    const samples = await alternate(sides, 2 * runs + 1, (side) => work(side).then(() => proxyMegabytes(side.managerPid)))
-    return compared({ name: `${name}, resident MB`, better: 'less' }, samples)
+  const memoryAfter = async (name: string, work: (side: typeof ours) => Promise<unknown>): Promise<Comparison> => {
+    const samples = await alternate(sides, 2 * runs + 1, (side) => work(side).then(() => proxyUsage(side.managerPid).megabytes))
+    return { name: `${name}, resident MB`, better: 'less', samples }
   }
   await alternate(sides, 1, ({ httpPort }) => firstResponse(() => requestRoute(httpPort, agent)))
   await sleep(10_000) // V8 collects the garbage of the start after 8 s
@@ -54,22 +51,23 @@ export async function proxyRows(builds: Pair<string>, runs: number): Promise<Row
     ),
   ]
   agent.destroy()
-  // A busy proxy trades memory for speed on purpose, so these rows have no bar.
-  return [idle, ...loaded.map((row) => ({ ...row, bar: '–', ok: true }))]
+  // A busy proxy trades memory for speed on purpose, so no difference fails these rows.
+  return [idle, ...loaded.map((row) => ({ ...row, resolution: Number.POSITIVE_INFINITY }))]
 }
 
-async function againstRelay(build: string, rounds: number) {
+export async function relayRows(build: string, runs: number): Promise<Row[]> {
   await using hosts = await twoHosts(build, task)
   using source = await startHop('task')
   using far = await startHop('decrypt', source.port)
   using near = await startHop('encrypt', far.port)
-  return await medians({ ours: hosts.port, released: near.port }, rounds, megabits)
+  const samples = await warmSamples({ ours: hosts.port, released: near.port }, runs, megabits)
+  const [ours, relay] = [Math.round(median(samples.ours)), Math.round(median(samples.released))]
+  return [timesRival('one stream, Mbit/s (rival: a bare TLS relay)', ours, relay, 0.75, 'more')]
 }
 
-async function medians(ports: Pair<number>, rounds: number, sample: (port: number) => Promise<number>) {
+async function warmSamples(ports: Pair<number>, runs: number, sample: (port: number) => Promise<number>) {
   await alternate(ports, 1, (port) => firstResponse(() => pingMs(port, 0)).then(() => sample(port)))
-  const { ours, released } = await alternate(ports, rounds, sample)
-  return [Math.round(median(ours)), Math.round(median(released))] as const
+  return await alternate(ports, 2 * runs + 1, sample)
 }
 
 async function duringTransfer(port: number, measure: (transfer: Socket) => Promise<number>, request = 'bulk'): Promise<number> {
@@ -110,11 +108,4 @@ async function pingMs(port: number, forMs: number): Promise<number> {
     socket.write('.')
   }
   throw new Error('the connection closed without a response')
-}
-
-function proxyMegabytes(peerPid: number): number {
-  const read = (path: string): string => readFileSync(`/proc/${path}`, 'utf8')
-  const children = read(`${peerPid}/task/${peerPid}/children`).trim().split(' ')
-  const proxy = children.find((pid) => read(`${pid}/cmdline`).includes('skein-proxy'))
-  return (Number(/^VmRSS:\s*(\d+)/m.exec(read(`${proxy}/status`))?.[1]) * 1024) / 1e6
 }

@@ -3,7 +3,10 @@
  * result row, in which `skein` is this build's median and `rival` the release's.
  */
 import t from 'tap'
-import { alternate, compared } from '../../bench/releases/comparison.js'
+import { alternate, compared as beside } from '../../bench/releases/comparison.js'
+
+const compared = (metric: { name: string; better: 'more' | 'less' }, samples: { ours: number[]; released: number[] }) =>
+  beside({ ...metric, samples }, { release: '0.9.0' })
 
 t.test('a row fails only when this build is worse by more than 15 %', async (t) => {
   for (const [better, ours, ok] of [
@@ -15,6 +18,19 @@ t.test('a row fails only when this build is worse by more than 15 %', async (t) 
     ['less', 1, true],
   ] as const)
     t.equal(compared({ name: 'x', better }, { ours: [ours], released: [100] }).ok, ok, `${ours}, where ${better} is better`)
+})
+
+t.test('a row that is already worse names its cause, and may not get worse', async (t) => {
+  for (const [better, ratio, ours, bar, ok] of [
+    ['less', 2, 229, '≤ 2.3× 0.5.0', true],
+    ['less', 2, 231, '≤ 2.3× 0.5.0', false],
+    ['more', 0.8, 69, '≥ 0.68× 0.5.0', true],
+    ['more', 0.8, 67, '≥ 0.68× 0.5.0', false],
+  ] as const) {
+    const baseline = { release: '0.5.0', behind: { ratio, cause: 'It does more.' } } as const
+    const row = beside({ name: 'x', better, samples: { ours: [ours], released: [100] } }, baseline)
+    t.match(row, { ok, bar, release: '0.5.0', cause: 'It does more.' })
+  }
 })
 
 t.test('a difference below the resolution passes, and a side without samples fails', async (t) => {

@@ -17,7 +17,9 @@ const commits = {
 
 export type EarlierRelease = keyof typeof commits
 
-/** CI runs this release in one cluster with the current build, and `bench:releases` compares the two. */
+export const earlierReleases = Object.keys(commits) as readonly EarlierRelease[]
+
+/** CI runs this release in one cluster with the current build. */
 export const lastRelease = '0.9.0' satisfies EarlierRelease
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
