@@ -2,6 +2,7 @@
  * Implements `createPeer`. A peer is a process that belongs to a cluster, as a manager or a worker. This file chooses the thread
  * that the peer runs in. It imports the peer only then, so that a program which just connects does not load it.
  */
+import { resolve } from 'node:path'
 import { copyInput } from '../base/copy.js'
 import { requireRealTimers } from '../base/timers.js'
 import { afterPredecessor } from './host/pm2-reload.js'
@@ -28,7 +29,7 @@ import type { Peer } from './types.js'
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   requireRealTimers()
-  const copy = copyInput(options, ['logger', 'drivers', 'machines'])
+  const copy = snapshotOf(options)
   // `hangMs` is defined only with `thread: true`, which runs the peer in a worker thread.
   const hangMs = hangMsOf(copy)
   // During a `pm2 reload`, the start is retried until the previous instance has released the directory and the port.
@@ -37,4 +38,14 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
     const { createPeerInThread } = await import('./thread/threaded-peer.js')
     return await createPeerInThread(copy, hangMs)
   })
+}
+
+/** The app may change its options or its working directory while the peer is imported. Invalid options stay invalid. */
+function snapshotOf(options: PeerOptions): PeerOptions {
+  const copy = copyInput(options, ['logger', 'drivers', 'machines'])
+  if (copy === options) return options
+  const { dir, drivers } = copy
+  if (typeof dir === 'string' && dir !== '') Object.assign(copy, { dir: resolve(dir) })
+  if (Array.isArray(drivers)) Object.assign(copy, { drivers: [...drivers] })
+  return copy
 }
