@@ -3,11 +3,10 @@ import { once } from 'node:events'
 import type { Browser } from 'playwright-core'
 import type * as skein from '../../lib/index.js'
 import { launchBrowser, noBrowser } from '../../test/support/browser.js'
-import { type Row, skipped } from '../report.js'
-import { alternate, compared, type Pair } from './comparison.js'
+import { alternate, type Comparison, type Pair } from './comparison.js'
 import { entryOf } from './measures.js'
 
-const name = 'the dashboard’s overview of 1,000 services, ms'
+const name = "the dashboard's overview of 1,000 services, ms"
 const services = 1_000
 
 /** Resolves to the time since the navigation began, in the first frame that has the summary and the rows of services. */
@@ -18,14 +17,14 @@ const overviewShownMs = `new Promise((resolve) => {
   requestAnimationFrame(check)
 })`
 
-export async function dashboardRows(builds: Pair<string>, runs: number): Promise<Row[]> {
-  if (noBrowser) return [skipped(name, '–', noBrowser)]
+export async function dashboardRows(builds: Pair<string>, runs: number): Promise<Comparison[]> {
+  if (noBrowser) throw new Error(noBrowser)
   await using ours = await peerOf(builds.ours)
   await using released = await peerOf(builds.released)
   await using browser = await launchBrowser()
   const sample = (peer: skein.Peer): Promise<number> => loadMs(browser, peer)
   await alternate({ ours, released }, 2, sample) // V8 compiles the hot code meanwhile
-  return [compared({ name, better: 'less' }, await alternate({ ours, released }, 5 * runs, sample))]
+  return [{ name, better: 'less', samples: await alternate({ ours, released }, 5 * runs, sample) }]
 }
 
 async function peerOf(build: string): Promise<skein.Peer> {
