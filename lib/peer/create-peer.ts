@@ -44,8 +44,9 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 function snapshotOf(options: PeerOptions): PeerOptions {
   const copy = copyInput(options, ['logger', 'drivers', 'machines'])
   if (copy === options) return options
-  const { dir, drivers } = copy
+  const { dir, drivers, machines } = copy
   if (typeof dir === 'string' && dir !== '') Object.assign(copy, { dir: resolve(dir) })
   if (Array.isArray(drivers)) Object.assign(copy, { drivers: [...drivers] })
+  if (machines?.constructor === Object) Object.assign(copy, { machines: { ...machines } })
   return copy
 }

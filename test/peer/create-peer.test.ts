@@ -19,9 +19,11 @@ t.test('a relative dir is resolved against the working directory at the time of 
   t.strictSame(readdirSync(later), [])
 })
 
-t.test('a list of drivers that the app changes after the call has no effect', async (t) => {
+t.test('drivers and machines that the app adds after the call have no effect', async (t) => {
   const drivers = [processDriver()]
-  const starting = createPeer({ drivers, logger })
+  const machines = {}
+  const starting = createPeer({ drivers, machines, logger })
   drivers.push(processDriver())
+  Object.assign(machines, { late: 'invalid' })
   await t.resolves(starting.then((peer) => peer.stop()))
 })
