@@ -5,6 +5,17 @@ const filter = 'use `--format json`, and filter the output with a tool such as j
 export const pickFields = 'use `--format json`, and pick the fields with a tool such as jq'
 const unsupported = 'services have no such setting, as in Swarm'
 
+/** @param suffix An update has `--mount-add` where a create has `--mount`. */
+const forLists = (suffix: string) => ({
+  '--add-host': `use \`--host${suffix} NAME:IP\``,
+  '--tmpfs': `use \`--mount${suffix} type=tmpfs,target=/tmp\``,
+  '--volumes-from, --volume-driver': `use \`--mount${suffix} type=volume,source=NAME,target=/data\``,
+  '--net': `use \`--network${suffix} NAME\``,
+  '-P, --publish-all': `name each port, as in \`--publish${suffix} 80\``,
+  '--gpus': `use \`--generic-resource${suffix} gpu=1\``,
+  '--label-file, --annotation': `use \`--label${suffix} KEY=VALUE\``,
+})
+
 /** The key `*` is for every command. Each inner key is a comma-separated list of flags. The longest command that matches wins. */
 export const flagAlternatives: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '*': {
@@ -43,21 +54,18 @@ export const flagAlternatives: Readonly<Record<string, Readonly<Record<string, s
     '--cpus, --cpu-quota, --cpu-period, --cpu-count, --cpu-percent': 'use `--limit-cpu 1`',
     '-c, --cpu-shares': 'use `--reserve-cpu 1`',
     '--pids-limit': 'use `--limit-pids 100`',
-    '--add-host': 'use `--host NAME:IP`',
     '--stop-timeout': 'use `--stop-grace-period 10s`',
-    '--tmpfs': 'use `--mount type=tmpfs,target=/tmp`',
-    '--volumes-from, --volume-driver': 'use `--mount type=volume,source=NAME,target=/data`',
-    '--net': 'use `--network NAME`',
     '--link, --network-alias, --ip, --ip6, --expose': `${needless}; services on one network reach each other by name, on any port`,
-    '-P, --publish-all': 'name each port, as in `--publish 80`',
-    '--gpus': 'use `--generic-resource gpu=1`',
-    '--label-file, --annotation': 'use `--label KEY=VALUE`',
     '--pull': `${needless}; a deploy resolves the tag, and nodes pull that image`,
     '--pid, --ipc, --uts, --userns, --cgroupns, --cgroup-parent, --runtime, --isolation, --cidfile, --domainname': unsupported,
     '--cpuset-cpus, --cpuset-mems, --memory-swap, --memory-swappiness, --oom-kill-disable, --mac-address': unsupported,
   },
-  'run, service create': { '--group-add': 'use `--group NAME`' },
-  'service update': { '--rollback': 'use `skein service rollback SERVICE`', '--env-remove': 'use `--env-rm KEY`' },
+  'run, service create': { ...forLists(''), '--group-add': 'use `--group NAME`' },
+  'service update': {
+    ...forLists('-add'),
+    '--rollback': 'use `skein service rollback SERVICE`',
+    '--env-remove': 'use `--env-rm KEY`',
+  },
   'service run': { '--rm': `${needless}; the task is always removed` },
   'task exec': {
     '-d, --detach': 'add `&` in the shell',

@@ -102,6 +102,7 @@ t.test("Docker's habits get advice in whole command lines", async (t) => {
     'run --rm -it alpine sh': 'service run SERVICE -- COMMAND',
     'run -dit alpine': 'task exec -it',
     'run --memory=1g alpine': '--limit-memory',
+    'service update web --add-host db:10.0.0.1': '--host-add NAME:IP',
     'service ls --format {{.Name}}': '--format json',
     'job run -- node migrate.js up': 'service run SERVICE -- COMMAND',
     'job run web -- node migrate.js': 'service run SERVICE -- COMMAND',

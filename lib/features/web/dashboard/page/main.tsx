@@ -83,7 +83,7 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
       <Breadcrumbs address={address} cluster={status?.id} />
       {stale && (
         <p role="alert" class="notice bad">
-          {stale} The page shows the last known state, in grey.
+          {stale} {cluster.tasks && 'The page shows the last known state, in grey.'}
         </p>
       )}
       {outcomes}
