@@ -18,6 +18,7 @@ const generatorTags: ReadonlySet<unknown> = new Set([
 
 /** A rate limit for each callback name. A callback that runs for every frame or line must not flood stderr. */
 const warningLimits = new Map<string, LineLimit>()
+const warned = new Set<string>()
 
 /**
  * Calls a listener and does not wait for it. A rejection becomes a process warning.
@@ -131,9 +132,17 @@ export function warnAbout(name: string, mistake: string, error?: unknown): void 
   if (line !== undefined) warnProcess(line, error)
 }
 
+/** A process warning for a mistake in how a function is called, which a call in a loop would repeat. */
+export function warnOnce(message: string): void {
+  if (!warned.has(message)) warnProcess(message)
+  warned.add(message)
+}
+
 /** Writes to stderr, where a developer would look for an uncaught exception. */
 export function warnProcess(message: string, error?: unknown): void {
-  process.emitWarning(message, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
+  // `skein/raft/core` also runs in browsers.
+  if (globalThis.process?.emitWarning === undefined) console.warn(message)
+  else process.emitWarning(message, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
 }
 
 /** Unlike `util.types`, the tag also identifies a bound function. */

@@ -1,7 +1,9 @@
 /** The web dashboard's options and their validation. A peer or a client process can serve the dashboard. */
+
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 import { parseHostPort } from '../base/host-port.js'
+import { warnOfUnknownOptions } from '../base/values/unknown-options.js'
 import { isAddressRange } from './traffic/address-ranges.js'
 
 /** Where the dashboard listens, with which certificate, and behind which proxies. */
@@ -54,4 +56,10 @@ export function checkDashboardOptions(inputOptions: DashboardOptions): Dashboard
   const got = option.startsWith('tls') ? '' : `, got ${issue.received}`
   const message = issue.type === 'strict_object' ? dashboardKeysMessage : `${issue.message}${got}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `dashboard: ${option}: ${message}`, { option })
+}
+
+/** Whether the options of `dashboard.link` ask for a link that can operate the cluster. @internal */
+export function asksToOperate(o: { readonly operate?: boolean | undefined } | undefined): boolean {
+  warnOfUnknownOptions('dashboard.link', o, ['operate'])
+  return o?.operate === true
 }

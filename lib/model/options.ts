@@ -1,12 +1,12 @@
 /** Rejects unknown options of public functions. */
 import { SkeinError } from '../base/errors.js'
-import { nearest } from './validate.js'
+import { optionAdvice } from '../base/values/unknown-options.js'
 import type { WarningOptions } from './warning.js'
 
 /**
  * Rejects unknown options. A key whose value is undefined counts as absent.
  * @param call the public name of the call, such as `kv.put`
- * @param ignored keys that are accepted but never suggested
+ * @param ignored keys that are accepted but not listed
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, naming the option and the closest known name
  */
 export function rejectUnknownOptions(
@@ -24,9 +24,7 @@ export function rejectUnknownOptions(
       throw invalidOption(option, `${call}: signal: expected an AbortSignal; pass the controller's signal`, undefined)
     if (option === 'onWarning') checkWarningListener(value)
     if (value === undefined || known.includes(option) || ignored.includes(option)) continue
-    const near = nearest(option, known)
-    const message = `${call}: unknown option ${option}; ${near === undefined ? '' : `did you mean ${near}? `}known options: ${known.join(', ')}`
-    throw invalidOption(option, message, undefined)
+    throw invalidOption(option, `${call}: unknown option ${option}; ${optionAdvice(option, known, ignored)}`, undefined)
   }
 }
 

@@ -1,8 +1,8 @@
 /** Isolates the peer from the app's listeners and logger. Their exceptions become process warnings. */
 import { EventEmitter } from 'node:events'
 import type { Logger } from '../base/logger.js'
+import { nearest } from '../base/text/nearest.js'
 import { notifySafely } from '../base/user-code.js'
-import { nearest } from '../model/validate.js'
 import type { PeerEvents } from './types.js'
 
 const peerEvents = Object.keys({ leader: 0, role: 0, member: 0, stall: 0 } satisfies Record<keyof PeerEvents, 0>)

@@ -157,7 +157,7 @@ export class ManagerPart {
     const { manager } = this
     this.#detachMachines = this.#deps.machines.attach({
       store: manager.store,
-      confirm: (wait) => manager.raft.read(wait),
+      confirm: ({ deadlineMs, signal }) => manager.raft.read({ deadlineMs, signal }),
       refresh: (name) => manager.offers.machineHub.refresh(name),
     })
     // While this peer is a manager, its connections check node keys and access keys against the tables.

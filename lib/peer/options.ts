@@ -1,4 +1,5 @@
 /** The options of `createPeer`, with their validation and defaults. */
+
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { abortable } from '../base/async/abort.js'
@@ -8,6 +9,7 @@ import { makeId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
 import { invalidLoggerMessage, isLogger, safeLogger, stderrLogger } from '../base/loggers.js'
 import type { Random } from '../base/random.js'
+import { nearest } from '../base/text/nearest.js'
 import { checkMachines } from '../features/machines/index.js'
 import { type DashboardOptions, dashboardKeysMessage, dashboardOptionsSchema } from '../model/dashboard-options.js'
 import { checkLabels, checkNodeName } from '../model/nodes/check-node.js'
@@ -16,7 +18,7 @@ import { declaredIds, type GenericIds } from '../model/nodes/generic.js'
 import type { Availability } from '../model/nodes/node.js'
 import { isAddressRange } from '../model/traffic/address-ranges.js'
 import type { AcmeOptions, HttpPorts } from '../model/traffic/http-route.js'
-import { integerInRange, mapOf, nearest } from '../model/validate.js'
+import { integerInRange, mapOf } from '../model/validate.js'
 import type { AnyMachine, MachineMaker } from '../protocol/contract/apps/machines.js'
 import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 import { inlineDriver } from '../runtime/drivers/inline/inline-driver.js'
@@ -269,7 +271,11 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     const issue = result.issues[0]
     const option = v.getDotPath(issue) ?? 'options'
     // Errors get logged and forwarded, so omit the value: it may be a secret, whatever its type.
-    if (option === 'join' || option === 'passphrase' || /^(?:acme\.(?:externalAccount|dnsCommand)|dashboard\.tls)/.test(option))
+    if (
+      option === 'join' ||
+      option === 'passphrase' ||
+      /^(?:acme\.(?:externalAccount|dnsCommand)|dashboard\.tls)(\.|$)/.test(option)
+    )
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${issue.message}`, { option })
     const message = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${message}`, { option, got: issue.received })
@@ -333,9 +339,9 @@ function unknownOption(path: string): string {
   if (/^logs(\.|$)/.test(path)) return 'expected { keepMs, bytesMax } and no other key'
   if (/^dashboard(\.|$)/.test(path)) return dashboardKeysMessage
   if (/^monitoring(\.|$)/.test(path)) return "expected { listen: 'host:port' } and no other key"
-  const isTiming = path.startsWith('timing.')
-  const known = Object.keys(isTiming ? timing.entries : schema.entries)
-  const near = nearest(isTiming ? path.slice('timing.'.length) : path, known)
+  const { entries } = path.startsWith('timing.') ? timing : path.startsWith('acme.') ? schema.entries.acme.wrapped : schema
+  const known = Object.keys(entries)
+  const near = nearest(path.replace(/^(timing|acme)\./, ''), known)
   return `unknown option; ${near === undefined ? '' : `did you mean ${near}? `}known are ${known.join(', ')}`
 }
 

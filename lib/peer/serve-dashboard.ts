@@ -1,6 +1,6 @@
 import { copyInput } from '../base/copy.js'
 import { systemClock } from '../base/system.js'
-import { checkDashboardOptions, type DashboardOptions } from '../model/dashboard-options.js'
+import { asksToOperate, checkDashboardOptions, type DashboardOptions } from '../model/dashboard-options.js'
 import { allNamespaces } from '../model/tenants/namespace.js'
 import type { Cluster } from '../protocol/contract/cluster.js'
 import { connect } from './client/connect.js'
@@ -37,7 +37,7 @@ export async function serveDashboard(cluster: Cluster, o: DashboardOptions = {})
   return {
     address,
     url,
-    link: ({ operate } = {}) => link(operate === true ? 'operate' : 'read'),
+    link: (asked) => link(asksToOperate(asked) ? 'operate' : 'read'),
     stop,
     [Symbol.asyncDispose]: stop,
   }

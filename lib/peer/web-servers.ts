@@ -2,12 +2,14 @@
  * A peer's optional HTTP servers: the dashboard, and monitoring (/metrics, /livez, /readyz and /servingz). Their code is loaded
  * only if an option enables them.
  */
+
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { FullManager } from '../features/manager-list.js'
 import type { DashboardServer } from '../features/web/dashboard/server.js'
 import type { HttpServer } from '../features/web/http-server.js'
 import type { MetricValues } from '../features/web/monitoring/prometheus.js'
+import { asksToOperate } from '../model/dashboard-options.js'
 import { type DuplicatePeers, describeDuplicates } from '../model/nodes/duplicates.js'
 import { allNamespaces } from '../model/tenants/namespace.js'
 import type { Ingress } from '../runtime/ingress/index.js'
@@ -67,9 +69,9 @@ export class WebServers {
   get dashboard(): Dashboard | undefined {
     const server = this.#dashboard
     if (server === undefined) return undefined
-    const link: Dashboard['link'] = ({ operate } = {}) => {
+    const link: Dashboard['link'] = (o) => {
       const { role } = this.#deps.peer
-      if (operate !== true) return server.link('read')
+      if (!asksToOperate(o)) return server.link('read')
       if (role === 'manager') return server.link('operate')
       const message = 'a worker’s key cannot operate the cluster; make this link on a manager'
       throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role, verb: 'dashboard.link' })

@@ -3,6 +3,7 @@
  * commands, exactly-once retries, checked membership changes, and an optional autopilot that promotes learners and removes dead
  * voters.
  */
+
 import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
 import { SkeinError, unexpectedOption } from '../base/errors.js'
@@ -28,7 +29,9 @@ import {
   type RaftRunnerStatus,
   type WaitOptions,
 } from './runner/index.js'
+import { resolveRunnerOptions } from './runner/options.js'
 import { notLeader } from './runner/requests/rejections.js'
+import { checkRequestOptions } from './runner/requests/request-options.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
 /** The options that `Raft.open` passes to its runner unchanged. */
@@ -128,14 +131,15 @@ export class Raft<C, R> implements AsyncDisposable {
     const app = new AppCode(stateMachine, { id, clusterId: options.clusterId, clock })
     if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files
     const machine = new TypedMachine(app)
-    const runner = await RaftRunner.open({
+    const runnerOptions = {
       ...options,
       stateMachine: machine,
       transport: app.transport(options.transport),
       bootstrap: bootstrap === undefined ? undefined : firstVoters(id, bootstrap),
       clock,
       random,
-    })
+    }
+    const runner = await RaftRunner.openResolved(resolveRunnerOptions(runnerOptions, 'Raft.open', ['autopilot']))
     return new Raft(runner, machine, app, options, clock)
   }
 
@@ -202,9 +206,11 @@ export class Raft<C, R> implements AsyncDisposable {
    * const result = await raft.apply('increment', { requestId: 'order-7', deadlineMs: 5_000 })
    */
   async apply(command: C, o: ApplyOptions = {}): Promise<R> {
-    if (o.requestId !== undefined && typeof o.requestId !== 'string') throw unexpectedOption('requestId', o.requestId, 'a text')
+    checkRequestOptions('Raft.apply', o, ['requestId'], { requestId: 'a retry applies the command again' })
+    const { requestId, deadlineMs, signal } = o
+    if (requestId !== undefined && typeof requestId !== 'string') throw unexpectedOption('requestId', requestId, 'a text')
     try {
-      return await this.#runner.propose<R>(encodeRequest(this.#app.encode(command), o.requestId), o)
+      return await this.#runner.propose<R>(encodeRequest(this.#app.encode(command), requestId), { requestId, deadlineMs, signal })
     } catch (error) {
       throw this.#app.explain(error)
     }
@@ -225,7 +231,9 @@ export class Raft<C, R> implements AsyncDisposable {
    *
    * console.log(await raft.read(() => state.total))
    */
-  async read<T>(look: () => T, { consistency = 'linearizable', ...wait }: ReadOptions = {}): Promise<T> {
+  async read<T>(look: () => T, o: ReadOptions = {}): Promise<T> {
+    const wait = waitOf('read', o, ['consistency'])
+    const { consistency = 'linearizable' } = o
     if (consistency !== 'linearizable' && consistency !== 'lease' && consistency !== 'stale') {
       throw unexpectedOption('consistency', consistency, 'linearizable, lease or stale')
     }
@@ -239,7 +247,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE
    */
   barrier(o?: WaitOptions): Promise<void> {
-    return this.#runner.barrier(o)
+    return this.#runner.barrier(waitOf('barrier', o))
   }
 
   /**
@@ -247,8 +255,9 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, and those of `barrier`
    */
   async verifyLeader(o?: WaitOptions): Promise<void> {
+    const wait = waitOf('verifyLeader', o)
     const term = this.#leadingTerm()
-    await this.#runner.read(o)
+    await this.#runner.read(wait)
     // A leader that steps down never leads again in that term, so an unchanged term proves continuous leadership.
     if (this.#leadingTerm() !== term) {
       const { id, leader } = this.#runner.status()
@@ -347,13 +356,14 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   async #change(action: MemberAction, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
+    const wait = waitOf(action, o)
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a raft id from 1 to 2^48 - 1')
     // Ensure that a majority is reachable and that this peer's view of current and former members is up to date.
-    await this.verifyLeader(o)
+    await this.verifyLeader(wait)
     if (action.startsWith('add') && this.#removedIds.has(id)) throw removedMemberError(id)
     const { conf, progress } = this.#runner.status()
     const change = planMember(action, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
-    return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, o)
+    return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, wait)
   }
 
   #makeAutopilot(options: AutopilotOptions): Autopilot {
@@ -399,6 +409,12 @@ export class Raft<C, R> implements AsyncDisposable {
     if (status.role !== 'leader') throw notLeader({ id: status.id, lead: status.leader })
     return status.term
   }
+}
+
+/** Checks a method's options, and returns only those that the runner takes, which would otherwise warn under its own name. */
+function waitOf(method: string, o: ReadOptions | undefined, own: readonly (keyof ReadOptions)[] = []): WaitOptions {
+  checkRequestOptions(`Raft.${method}`, o, own)
+  return { deadlineMs: o?.deadlineMs, signal: o?.signal }
 }
 
 function electionMsOf({ tickMs = 100, electionTicks = 10 }: Pick<RaftRunnerOptions, 'tickMs' | 'electionTicks'>): number {

@@ -1,6 +1,8 @@
 /** Offline recovery from the permanent loss of a majority. Rewrites one surviving member's log so that it can continue alone. */
+
 import { join } from 'node:path'
 import { SkeinError } from '../base/errors.js'
+import { warnOfUnknownOptions } from '../base/values/unknown-options.js'
 import {
   type ConfChange,
   type ConfState,
@@ -46,7 +48,9 @@ export interface RecoveryPlan {
  * Reports what `recoverRaft` would do to the log under `dir`, without changing anything.
  * @throws {SkeinError} as `recoverRaft`
  */
-export async function planRecovery(dir: string, { commands = [] }: RecoveryOptions = {}): Promise<RecoveryPlan> {
+export async function planRecovery(dir: string, options: RecoveryOptions = {}): Promise<RecoveryPlan> {
+  warnOfUnknownOptions('planRecovery', options, ['commands'])
+  const { commands = [] } = options
   const report = await inspectLog(dir)
   rejectDamaged(report)
   const { header } = report.segments[0] ?? {}
@@ -88,7 +92,8 @@ export async function planRecovery(dir: string, { commands = [] }: RecoveryOptio
  * @see Ongaro 2014 §4.2.2 note on reconfiguring without a majority: unsafe, but sometimes the only option
  */
 export async function recoverRaft(dir: string, options: RecoveryOptions = {}): Promise<RecoveryPlan> {
-  const plan = await planRecovery(dir, options)
+  warnOfUnknownOptions('recoverRaft', options, ['commands'])
+  const plan = await planRecovery(dir, { commands: options.commands })
   const { id, clusterId, term, entries, lastIndex } = plan
   const { disk } = await RaftDisk.open({ dir, clusterId, nodeId: id })
   try {

@@ -34,6 +34,7 @@ const coveredInCi = [
   'features/coordination/chaos-schedules-mutants', // features/coordination/chaos-schedules
   'cluster/apps/session-redirects', // cluster/apps/adapters
   'cluster/calls/callers', // virtual/calls
+  'cluster/misspelt-options/', // base/unknown-options
   'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay

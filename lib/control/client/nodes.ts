@@ -20,7 +20,12 @@ export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
     get: (ref, o) => call('nodes.get', { ref }, o),
     list: (o) => call('nodes.list', {}, o),
     checkHosts: ({ node, ...o } = {}) =>
-      call('hosts.check', node === undefined ? {} : { ref: node }, { deadlineMs: 60_000, ...o }, { name: 'nodes.checkHosts' }),
+      call(
+        'hosts.check',
+        node === undefined ? {} : { ref: node },
+        { deadlineMs: 60_000, ...o },
+        { name: 'nodes.checkHosts', own: ['node'] },
+      ),
     async drain(ref, o, ...extra) {
       warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
       checkWait('nodes.drain', o)

@@ -11,6 +11,7 @@ import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { rejectGenerator } from '../../base/user-code.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { leaderDuty } from '../../model/apps/lease.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import type {
@@ -25,7 +26,7 @@ import type {
   Turn,
 } from '../../protocol/contract/apps/leases.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
-import { countdown, headOf, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
+import { countdown, headOf, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { List } from '../../protocol/contract/objects.js'
 import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpectedOptionError } from './duty-options.js'
@@ -323,6 +324,7 @@ export class Coordinator {
   /** The time that a registration's `stop` gives its run. It never throws, and as a listener it may receive anything. */
   #graceOf({ label, wanted }: DutyOffer, o: { readonly timeoutMs?: unknown } | undefined): number | undefined {
     this.#warnings.bareNumber(`${label}: stop`, o, 'timeoutMs')
+    if (o?.constructor === Object) warnOfUnknownOptions(`${label}: stop`, o, ['timeoutMs'], { ignored: sharedOptions })
     const timeoutMs = o?.timeoutMs
     if (timeoutMs === undefined) return undefined
     if (wanted.kind === 'schedule' && typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs

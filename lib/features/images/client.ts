@@ -5,6 +5,7 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { notifyListener } from '../../base/user-code.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { supports } from '../../model/capabilities.js'
@@ -26,7 +27,11 @@ export function imagesClient(calls: ClientCalls): Pick<Cluster, 'images' | 'regi
   return {
     images: {
       // Managers of earlier releases do not know the method, and a spec without an image does not need it.
-      pin: async (spec, o) => (spec.task?.image === undefined ? spec : await pinImage(call, spec, o)),
+      async pin(spec, o) {
+        if (spec.task?.image !== undefined) return await pinImage(call, spec, o)
+        warnOfUnknownOptions('images.pin', o, sharedOptions)
+        return spec
+      },
       build: (spec, o) => buildImage(calls, spec, o),
       push: async (image, o) => await (await import('./push-image.js')).pushImage(calls, image, o),
       list: (o) => call('images.list', {}, o),

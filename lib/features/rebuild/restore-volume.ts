@@ -4,12 +4,14 @@
  */
 
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { matchesSourceName, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { listenerOf } from '../../model/options.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import { sharedOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
 import { type BackupManifest, labelOf, type ManifestVolume, type SavedFiles } from '../backup/off-site/manifest.js'
@@ -25,6 +27,9 @@ export async function restoreVolume(
   o: ImportCall = {},
 ): Promise<VolumeTransfer> {
   const { cluster, call, clock, namespace: named } = deps
+  warnOfUnknownOptions('rebuild.restoreVolume', o, ['to', 'force', 'wait', 'onProgress', 'onBytes', ...sharedOptions], {
+    ignored: ['outsideLinks'],
+  })
   const signal = o.signal ?? source.signal
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
   const filesIn = ({ files = [] }: BackupManifest) => files.filter((each) => namespaceOf(each) === namespace)

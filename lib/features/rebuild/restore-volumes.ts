@@ -6,11 +6,12 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type ClientDeps, checkLongDeadline } from '../../control/client/calls.js'
 import { rejectNonBooleans, Workflow } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import { invalidOption, listenerOf } from '../../model/options.js'
+import { invalidOption, listenerOf, rejectUnknownOptions } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type {
   RebuildEvent,
@@ -29,6 +30,8 @@ const retryMs = 30_000
 const planWithinMs = 120_000
 /** A second import makes progress while the first waits for containers. Each buffers a few backup objects in memory. */
 const importsAtOnce = 2
+
+const optionNames = ['url', 's3', 'passphrase', 'wait', 'nodes', 'onProgress', 'onWarning', 'deadlineMs', 'signal'] as const
 
 interface Failure {
   readonly error: Error
@@ -61,6 +64,9 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'rebuild', timeoutMs: deadlineMs ?? 0 })
   }
   const status = await flow.cluster.rebuild.status(flow.call)
+  // Earlier releases refused an unknown option only when they opened the backup.
+  const checkNames = status?.waiting ? rejectUnknownOptions : warnOfUnknownOptions<Readonly<Record<string, unknown>>>
+  checkNames(flow.name, { ...o, run: undefined }, optionNames)
   if (status === null) {
     const message =
       'this cluster was not restored from an off-site backup; `skein volume restore NAME --from URL` restores one volume'

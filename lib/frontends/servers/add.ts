@@ -29,6 +29,7 @@ import {
   withManagers,
 } from './fleet.js'
 import { type InspectedServer, inspectServer } from './inspect.js'
+import { checkOptionNames } from './option-names.js'
 import { isManager, planServers, type ServerWork } from './plan.js'
 import { withTargets } from './records.js'
 import { type BootstrapBackup, openBootstrapBackup, type RestoreServersOptions } from './restore.js'
@@ -68,6 +69,7 @@ type Prepared = Awaited<ReturnType<typeof prepareInstall>>
  * @throws ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_INVALID_OPTION
  */
 export async function addServers(given: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
+  checkOptionNames('addServers', given)
   return await runWithOptions(given, 'server', addToCluster)
 }
 

@@ -11,6 +11,7 @@ import { configureServer, type InstallOptions, installSoftware, prepareInstall }
 import { isConfirmed } from './confirm.js'
 import { type ServerChange, throwIfAny } from './fleet.js'
 import { inspectServer } from './inspect.js'
+import { checkOptionNames } from './option-names.js'
 import { planServers, type ServerWork } from './plan.js'
 import { hasRoutedNetwork } from './routing.js'
 import { wireGuardPort } from './routing-plan.js'
@@ -34,6 +35,7 @@ export interface InstallServerOptions extends InstallOptions {
  * @throws ERR_SKEIN_SERVER, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING
  */
 export async function installServer(o: InstallServerOptions): Promise<ServerChange> {
+  checkOptionNames('installServer', o)
   return await runWithOptions(o, 'server', installOnThisHost)
 }
 

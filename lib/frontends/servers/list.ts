@@ -8,6 +8,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import { connectTo, openServers, type ServerContext } from './fleet.js'
 import type { InspectedServer } from './inspect.js'
 import { installedNode, skeinIn } from './node-source.js'
+import { checkOptionNames } from './option-names.js'
 import { recordsOf } from './records.js'
 import type { SshOptions } from './ssh.js'
 
@@ -37,6 +38,7 @@ export interface ListedServer {
 export async function listServers(
   inputOptions: SshOptions & { readonly context: ServerContext },
 ): Promise<readonly ListedServer[]> {
+  checkOptionNames('listServers', inputOptions)
   const o = copyInput(inputOptions)
   await using opened = await openServers(o.context.targets, o)
   const responsive = opened.servers.map(({ info }) => info.target)

@@ -29,6 +29,7 @@ import {
 } from './fleet.js'
 import type { InspectedServer, ServerInfo } from './inspect.js'
 import { removeContainers, stopPeerUnit, uninstallSkein } from './install.js'
+import { checkOptionNames } from './option-names.js'
 import { findRecord, isSameServer, recordsOf, withTargets } from './records.js'
 import { checkDrain, checkRemoval } from './remove-checks.js'
 import { type LeavingServer, removalBlockers, removalPlan, type ServerRemoval, successorsOf, warningsOf } from './remove-plan.js'
@@ -55,6 +56,7 @@ export interface RemoveOptions extends ChangeOptions {
  * @throws ERR_SKEIN_SERVER (reasons `data`, `stranded`, `quorum` and others), ERR_SKEIN_PRECONDITION, ERR_SKEIN_UNREACHABLE
  */
 export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
+  checkOptionNames('removeServers', o)
   return await runWithOptions(o, 'server', removeFromCluster)
 }
 

@@ -2,6 +2,7 @@
  * Connects a client to a cluster through `ssh -W`, so that the peers' port need not be reachable from the client's machine. No
  * local port is opened.
  */
+
 import { spawn } from 'node:child_process'
 import { Duplex } from 'node:stream'
 import { whenAborted } from '../../base/async/abort.js'
@@ -20,6 +21,7 @@ import {
   parseJoinString,
   parseKeyString,
 } from '../../protocol/security/index.js'
+import { checkOptionNames } from './option-names.js'
 import { parseTarget, type SshOptions, serverError, sshArguments, sshFailure } from './ssh.js'
 
 /** The options of `connectThroughSsh`. The signal stops the client. */
@@ -49,7 +51,9 @@ const entriesMax = 7
  * The login needs no root, but sshd must allow TCP forwarding.
  * @throws {SkeinError} ERR_SKEIN_SERVER if ssh is refused, and the errors of `connect`
  */
-export async function connectThroughSsh({ connect, targets, signal, ...ssh }: TunnelOptions): Promise<Client> {
+export async function connectThroughSsh(o: TunnelOptions): Promise<Client> {
+  checkOptionNames('connectThroughSsh', o)
+  const { connect, targets, signal, ...ssh } = o
   if (targets.length === 0) throw invalidOption('targets', 'targets: expected at least one server', targets)
   for (const target of targets) parseTarget(target)
   const { addresses } = (isKeyString(connect) ? parseKeyString : isAccessString(connect) ? parseAccessString : parseJoinString)(

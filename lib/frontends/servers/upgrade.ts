@@ -6,6 +6,7 @@
  * The cluster's feature level is the set of features that all managers support. Once it rises, older versions cannot run. So
  * during the upgrade a label on the managers (a "hold") keeps it down, and a server that fails can be switched back.
  */
+
 import { randomBytes } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -46,6 +47,7 @@ import {
   nodeSource,
   nodeWarnings,
 } from './node-source.js'
+import { checkOptionNames } from './option-names.js'
 import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
 import { routingBlockers, routingNeed } from './routing-plan.js'
@@ -103,6 +105,7 @@ const versionBytes = 300 * 2 ** 20
  * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade` and others), ERR_SKEIN_UNREACHABLE
  */
 export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
+  checkOptionNames('upgradeServers', o)
   return await runWithOptions(o, 'server', upgradeCluster)
 }
 

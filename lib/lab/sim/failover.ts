@@ -3,14 +3,16 @@
  * and that a dead one is replaced quickly. A `refused` event tells a node that a peer has refused its connection, which is
  * evidence that the peer has died.
  */
+
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { RaftId } from '../../raft/core/state.js'
 import { SimViolation } from './checks.js'
 import { RaftSim, type Verdict } from './raft-sim.js'
 import type { SimHooks } from './sim-context.js'
 import type { SimNode } from './sim-node.js'
-import { checkedOptions, oneOf } from './sim-options.js'
+import { checkedOptions, oneOf, resultFields } from './sim-options.js'
 import { randomStreamFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
 
 /**
@@ -48,7 +50,11 @@ const PROPOSE_EVERY = 20
 const FAILED_DIAL = 10
 
 /** Injects one incident and checks the outcome: the leader stays, or a dead leader is replaced quickly. */
-export function simulateFailover({ seed, incident, hooks = {}, trace, hastyTimersRate = 1 }: FailoverOptions): Verdict {
+export function simulateFailover(options: FailoverOptions): Verdict {
+  warnOfUnknownOptions('simulateFailover', options, ['seed', 'incident', 'hooks', 'trace', 'hastyTimersRate'], {
+    ignored: resultFields,
+  })
+  const { seed, incident, hooks = {}, trace, hastyTimersRate = 1 } = options
   checkedOptions({ seed, hooks })
   oneOf('incident', [incident], incidents)
   const random = randomStreamFor(seed, 8)

@@ -2,7 +2,9 @@
  * The options of the deterministic Raft simulator. Hooks inject bugs, to prove that the simulator's checks catch them. Unknown
  * hooks are rejected, because a run without its bug would prove nothing.
  */
+
 import { SkeinError } from '../../base/errors.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type CheckName, claims } from './checks.js'
 import type { SimHooks } from './sim-context.js'
 import { type Ingredient, ingredients, type SimPlan } from './sim-plan.js'
@@ -25,6 +27,9 @@ export interface SimOptions {
   readonly trace?: ((line: string) => void) | undefined
 }
 
+/** Programs spread a verdict or the result of `shrink` into the options. */
+export const resultFields = ['outcome', 'step', 'counts', 'check', 'message', 'error']
+
 /** A hook is a function, or one of a few fixed strings. */
 const hooks: Record<keyof SimHooks, readonly string[] | 'function'> = {
   createCore: 'function',
@@ -46,9 +51,11 @@ export function checkedOptions(options: SimOptions): SimOptions {
   const { seed, eventsMax = 0, without = [], skip = [] } = options ?? {}
   if (!Number.isSafeInteger(seed)) throw invalid('seed', 'a whole number', seed)
   if (!Number.isSafeInteger(eventsMax) || eventsMax < 0) throw invalid('eventsMax', 'a whole number from 0', eventsMax)
-  // Other fields are allowed, because programs spread a verdict or the result of `shrink` into the options.
   const misplaced = Object.keys(options).find((name) => name === 'hook' || Object.hasOwn(hooks, name))
   if (misplaced !== undefined) throw invalid('options', 'hooks inside the option hooks', misplaced)
+  warnOfUnknownOptions('simulate', options, ['seed', 'eventsMax', 'without', 'skip', 'hooks', 'adjust', 'trace'], {
+    ignored: resultFields,
+  })
   oneOf('hooks', Object.keys(options.hooks ?? {}), Object.keys(hooks))
   for (const [name, hook] of Object.entries(options.hooks ?? {}).filter(([, each]) => each !== undefined)) {
     const expected = hooks[name as keyof SimHooks]

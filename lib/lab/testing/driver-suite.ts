@@ -2,8 +2,10 @@
  * The conformance suite for drivers, which run a node's tasks as containers, processes or functions. A unit is a driver's handle
  * for one task.
  */
+
 import { setImmediate } from '../../base/timers.js'
 import { sumBy } from '../../base/values/sum.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { Mount } from '../../model/data/mount.js'
 import { type DriverAbility, driverAbilities } from '../../model/nodes/driver-abilities.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
@@ -75,6 +77,16 @@ const neverAborted = new AbortController().signal
 export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverSuite): Promise<void> {
   const t = suiteTestOf(runner)
   const { commands } = suite
+  warnOfUnknownOptions('testDriver', suite, [
+    'name',
+    'make',
+    'commands',
+    'spec',
+    'logBytesMax',
+    'keepsLogs',
+    'mergesStreams',
+    'mount',
+  ])
   const check = (
     name: string,
     body: (t: SuiteTest, make: PrepareUnit, driver: RuntimeDriver) => Promise<void>,

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 
 interface Timer {
   atMs: number
@@ -14,8 +15,9 @@ export class ManualClock implements Clock {
   readonly #wallStartMs: number
   readonly #timers = new Set<Timer>()
 
-  constructor({ wallStartMs = 1_000_000 }: { readonly wallStartMs?: number | undefined } = {}) {
-    this.#wallStartMs = wallStartMs
+  constructor(options: { readonly wallStartMs?: number | undefined } = {}) {
+    warnOfUnknownOptions('ManualClock', options, ['wallStartMs'])
+    this.#wallStartMs = options.wallStartMs ?? 1_000_000
   }
 
   now(): number {

@@ -1,4 +1,5 @@
 import { seededRandom } from '../../base/random.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { Access } from '../../model/nodes/access.js'
 import {
   type AuthorityWorld,
@@ -59,7 +60,13 @@ export class TestAuthority {
   }
 
   /** All credentials share one key pair, because tests check only the content of certificates. */
-  credentials(role: CertifiedRole, id: string, { issuedMs = Date.now(), wallMs = () => Date.now() } = {}): Credentials {
+  credentials(
+    role: CertifiedRole,
+    id: string,
+    options: { issuedMs?: number | undefined; wallMs?: (() => number) | undefined } = {},
+  ): Credentials {
+    warnOfUnknownOptions('TestAuthority.credentials', options, ['issuedMs', 'wallMs'])
+    const { issuedMs = Date.now(), wallMs = () => Date.now() } = options
     const certificate = issueFrom(
       this.access,
       this.world(issuedMs),

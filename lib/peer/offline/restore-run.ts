@@ -8,9 +8,11 @@ import { join } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { writeFileAtomic } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
 import { warnerOf } from '../../model/call-warnings.js'
+import { rejectUnknownOptions } from '../../model/options.js'
 import { preservingOwner } from '../directory/owner.js'
 import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { founderFileNames, rejectRunning, rejectUsedDir } from './founder-dir.js'
@@ -26,7 +28,12 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
   const { dir, name, rehearse: isRehearsal = false, skipCompletedJobs, onWarning: _, ...source } = options
   rejectNonBooleans('restoreRun', { rehearse: isRehearsal, skipCompletedJobs })
   const founder = checkedFounder(dir, name)
-  if (await isAlreadyRestored(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
+  const known = ['url', 's3', 'passphrase', 'run', 'dir', 'name', 'rehearse', 'skipCompletedJobs', 'signal', 'onWarning'] as const
+  if (await isAlreadyRestored(dir, { ...source, isRehearsal, skipCompletedJobs })) {
+    warnOfUnknownOptions('restoreRun', options, known)
+    return undefined
+  }
+  rejectUnknownOptions('restoreRun', options, known)
   const run = await openSource('restoreRun', source, systemClock)
   const warn = warnerOf(options, 'backup')
   for (const text of warningsOf(run)) warn(text)

@@ -1,7 +1,10 @@
 /** Validates a method's parameters against its declaration. */
+
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
+import { optionAdvice } from '../../base/values/unknown-options.js'
 import { withoutMarks } from '../../base/wire/known-fields.js'
+import { sharedOptions } from './call-options.js'
 import { type AnyMethod, type MethodParams, traitsOf } from './control.js'
 
 /**
@@ -26,7 +29,9 @@ export function readParams<M extends AnyMethod>(method: M, params: unknown, call
   const option = v.getDotPath(issue) ?? 'parameters'
   // The value of the `hidden` parameter, such as a password, must not appear in the error.
   const detail = option === hidden ? { option } : { option, got: issue.received }
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${call}: ${option}: ${issue.message}`, detail)
+  const isUnknown = issue.expected === 'never' && issue.path?.length === 1
+  const problem = isUnknown ? `unknown option; ${optionAdvice(option, Object.keys(known), sharedOptions)}` : issue.message
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${call}: ${option}: ${problem}`, detail)
 }
 
 /** Runs before validation, so that rejecting a huge request is cheap. */

@@ -1,6 +1,7 @@
 import { dayMs } from '../../base/clock.js'
 import { unexpectedOption } from '../../base/errors.js'
 import type { RequiredDefined } from '../../base/required-defined.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 
 /** How many voters the leader maintains, and when it counts a member as stable or dead. */
 export interface AutopilotOptions {
@@ -25,6 +26,7 @@ const weekMs = 7 * dayMs
 export function resolveAutopilotOptions(options: AutopilotOptions, electionMs: number): ResolvedAutopilotOptions {
   if (typeof options !== 'object' || options === null)
     throw unexpectedOption('autopilot', options, 'an object with at least voters')
+  warnOfUnknownOptions('autopilot', options, ['voters', 'stableMs', 'deadMs', 'lagEntriesMax'])
   const { voters, stableMs = 10_000, deadMs = Math.max(60_000, 2 * electionMs), lagEntriesMax = 1_000 } = options
   checkInteger('voters', voters, 1, 15)
   checkInteger('stableMs', stableMs, 0, 3_600_000)

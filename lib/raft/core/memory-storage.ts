@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { EntryPages } from './entry-pages.js'
 import { ErrCompacted, ErrSnapOutOfDate, ErrUnavailable } from './errors.js'
 import { EMPTY_CONF } from './membership.js'
@@ -26,7 +27,12 @@ export class MemoryStorage implements Storage {
   #entries: EntryPages
 
   /** Creates a storage that is empty, or holds the state that was read from disk. */
-  constructor({ hardState, snapshot, entries = [] }: MemoryStorageStart = {}) {
+  constructor(start: MemoryStorageStart = {}) {
+    const lost = 'the member starts without what it has stored'
+    warnOfUnknownOptions('MemoryStorage', start, ['hardState', 'snapshot', 'entries'], {
+      harm: { hardState: lost, snapshot: lost, entries: lost },
+    })
+    const { hardState, snapshot, entries = [] } = start
     this.#hardState = hardState ?? null
     this.#snapshot = snapshot ?? { index: 0, term: 0, confState: EMPTY_CONF, data: new Uint8Array(0) }
     this.#baseTerm = this.#snapshot.term

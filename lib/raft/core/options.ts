@@ -2,9 +2,11 @@
  * Defines and validates the options of the Raft core, the algorithm without I/O. The runner is the code that connects the core to
  * a disk, a clock and a network. "Thesis" refers to Ongaro's 2014 dissertation on Raft.
  */
+
 import { SkeinError } from '../../base/errors.js'
 import { type Random, seededRandom } from '../../base/random.js'
 import type { RequiredDefined } from '../../base/required-defined.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { RaftId, Storage } from './state.js'
 
 /** Options of one peer's core, in ticks, counts and bytes. The runner defines how long a tick lasts. */
@@ -111,6 +113,9 @@ export function resolveRaftOptions(options: RaftOptions): ResolvedRaftOptions {
     electionsAsInEtcd: options.electionsAsInEtcd ?? false,
     random: options.random ?? seededRandom(options.id),
   }
+  warnOfUnknownOptions('RawNode', options, Object.keys(resolved) as (keyof RaftOptions)[], {
+    harm: { applied: 'the entries that were already applied are applied again' },
+  })
   checkInteger(resolved, 'id', 1, 2 ** 48 - 1)
   checkInteger(resolved, 'heartbeatTick', 1, Number.MAX_SAFE_INTEGER)
   checkInteger(resolved, 'electionTick', resolved.heartbeatTick + 1, Number.MAX_SAFE_INTEGER)

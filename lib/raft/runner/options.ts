@@ -4,6 +4,7 @@ import type { AnySnapshot } from '../../base/machines/snapshot-chunks.js'
 import type { Random } from '../../base/random.js'
 import { type RequiredDefined, withoutUndefined } from '../../base/required-defined.js'
 import { rejectAsync } from '../../base/user-code.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
 import type { StateMachine } from './state-machine.js'
@@ -88,9 +89,16 @@ export type ResolvedRunnerOptions = RequiredDefined<Omit<RaftRunnerOptions, 'boo
   readonly bootstrap: ConfState | undefined
 }
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option */
-export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunnerOptions {
-  const resolved = {
+/**
+ * @param call The public function that received the options. `own` lists those that it has read itself.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option
+ */
+export function resolveRunnerOptions(
+  options: RaftRunnerOptions,
+  call = 'RaftRunner.open',
+  own: readonly string[] = [],
+): ResolvedRunnerOptions {
+  const defaults = {
     tickMs: 100,
     electionTicks: 10,
     restsWhenIdle: false,
@@ -112,9 +120,14 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     segmentBytes: 64 * 1024 * 1024,
     files: options.dir === undefined ? new MemoryFiles() : nodeFiles,
     bootstrap: undefined,
-    ...withoutUndefined(options),
-    dir: options.dir === undefined ? '/memory' : options.dir,
   }
+  const internal = ['entriesOf', 'restsWhenIdle']
+  const known = ['id', 'clusterId', 'dir', 'stateMachine', 'transport', 'clock', 'random', ...own, ...Object.keys(defaults)]
+  warnOfUnknownOptions(call, options, known.filter((name) => !internal.includes(name)) as (keyof RaftRunnerOptions)[], {
+    ignored: internal,
+    harm: { dir: 'the log is kept in memory, and confirmed writes are lost at a restart' },
+  })
+  const resolved = { ...defaults, ...withoutUndefined(options), dir: options.dir === undefined ? '/memory' : options.dir }
   checkInteger(resolved, 'id', 1, 2 ** 48 - 1)
   checkInteger(resolved, 'tickMs', 1, 60_000)
   checkInteger(resolved, 'electionTicks', 3, 10_000)

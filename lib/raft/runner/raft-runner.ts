@@ -3,6 +3,7 @@
  * agree on the cluster's state, as in Docker Swarm. This class opens the log, checks and submits the caller's requests, and
  * reports status. `raft-loop` does the writing, sending and applying.
  */
+
 import createDebug from 'debug'
 import { SkeinBug } from '../../base/assert.js'
 import type { ConfChange, ConfState, RaftId } from '../core/index.js'
@@ -14,6 +15,7 @@ import { type RaftRunnerOptions, type ResolvedRunnerOptions, resolveRunnerOption
 import { RaftLoop } from './raft-loop.js'
 import type { ConfirmOptions, ProposeOptions, WaitOptions } from './requests/proposals.js'
 import { notAVoter, notLeader, raftStoppedError } from './requests/rejections.js'
+import { checkRequestOptions } from './requests/request-options.js'
 import { type RaftEvent, roleOf } from './role-events.js'
 import { type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
 import { copyFrame } from './wire/inbox.js'
@@ -40,7 +42,11 @@ export class RaftRunner implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
   static async open(options: RaftRunnerOptions): Promise<RaftRunner> {
-    const resolved = resolveRunnerOptions(options)
+    return await RaftRunner.openResolved(resolveRunnerOptions(options))
+  }
+
+  /** @internal */
+  static async openResolved(resolved: ResolvedRunnerOptions): Promise<RaftRunner> {
     const { id, clusterId, dir, files, segmentBytes, bootstrap, stateMachine, clock } = resolved
     const { disk, contents: found, repaired } = await RaftDisk.open({ dir, clusterId, nodeId: id, files, segmentBytes })
     try {
@@ -83,6 +89,7 @@ export class RaftRunner implements AsyncDisposable {
    * @see Ongaro 2014 §6.3: why a retry with the same `requestId` is safe, if the state machine remembers it
    */
   propose<R>(data: Uint8Array, o: ProposeOptions = {}): Promise<R> {
+    checkRequestOptions('RaftRunner.propose', o, ['requestId'])
     return this.#propose(() => this.#loop.proposer.command(data, o)) as Promise<R>
   }
 
@@ -97,6 +104,7 @@ export class RaftRunner implements AsyncDisposable {
    * @throws {SkeinError} as `propose`, and ERR_SKEIN_CONF_CHANGE: the change is illegal or another one is under way
    */
   async changeConf(change: ConfChange, o: WaitOptions = {}): Promise<ConfState> {
+    checkRequestOptions('RaftRunner.changeConf', o)
     return (await this.#propose(() => this.#loop.proposer.put(() => this.#loop.node.proposeConfChange(change), o))) as ConfState
   }
 
@@ -108,6 +116,7 @@ export class RaftRunner implements AsyncDisposable {
    * @see Ongaro 2014 §6.4
    */
   async read(o: ConfirmOptions = {}): Promise<void> {
+    checkRequestOptions('RaftRunner.read', o, ['isUrgent'])
     this.#loop.requireRunning()
     await this.#loop.reader.confirmed(o)
   }
@@ -118,13 +127,15 @@ export class RaftRunner implements AsyncDisposable {
    * @see Ongaro 2014 §6.4.1
    */
   async readByLease<T>(look: () => T, o: WaitOptions = {}): Promise<T> {
+    checkRequestOptions('RaftRunner.readByLease', o)
     this.#loop.requireRunning()
     return await this.#loop.reader.readByLease(look, o)
   }
 
   /** An alias of `read`. */
   barrier(o?: WaitOptions): Promise<void> {
-    return this.read(o)
+    checkRequestOptions('RaftRunner.barrier', o)
+    return this.read({ deadlineMs: o?.deadlineMs, signal: o?.signal })
   }
 
   /** Starts an election at once, if this peer is eligible. */

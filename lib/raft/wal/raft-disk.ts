@@ -2,9 +2,11 @@
  * Combines one Raft peer's write-ahead log and snapshot files, and orders the writes between them. A snapshot file is made
  * durable first, and takes effect only when a record in the log (its "mark") refers to it.
  */
+
 import { join } from 'node:path'
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { SnapshotMeta, WalBatch } from './batch.js'
 import { nodeFiles, type WalFiles } from './files.js'
 import type { PartialSnapshot } from './partial-snapshot.js'
@@ -48,6 +50,15 @@ export class RaftDisk {
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
   static async open(options: RaftDiskOptions): Promise<RaftDiskOpened> {
+    warnOfUnknownOptions('RaftDisk.open', options, [
+      'dir',
+      'clusterId',
+      'nodeId',
+      'files',
+      'segmentBytes',
+      'growBytes',
+      'keepSnapshots',
+    ])
     const { dir, files = nodeFiles } = options
     const unlock = await lock(files, dir)
     try {

@@ -41,7 +41,7 @@ const inspectTimeoutMs = 5_000
 export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
   const { onRetry, pin, ...o } = options ?? {}
   rejectNonBooleans('backups.run', { pin })
-  const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>)
+  const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>, ['onRetry', 'pin'])
   rejectUnknownOptions(flow.name, input, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, location, late] = [deps, resolveTarget(input), new AbortController()]
   const { key, warnings } = await keyFor(deps, { ...location, passphrase: input.passphrase }, o)

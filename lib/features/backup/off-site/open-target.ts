@@ -2,10 +2,12 @@
  * Validates the URL and credentials of a backup target (an S3 bucket or a directory), and opens it as an object store. Opening
  * does no I/O.
  */
+
 import { createHash } from 'node:crypto'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Clock } from '../../../base/clock.js'
+import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
 import { type S3Access, s3From } from '../../../model/data/off-site.js'
 import { invalidOption, rejectUnknownOptionsIn } from '../../../model/options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
@@ -13,6 +15,7 @@ import { fileTarget } from './file-target.js'
 import { s3Target } from './s3-target.js'
 import type { ObjectStore } from './target.js'
 
+const s3Options = ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'] as const
 type Env = Readonly<Record<string, string | undefined>>
 
 /** S3 allows keys of 1,024 bytes, and skein appends fewer than 100 to the prefix. */
@@ -41,11 +44,14 @@ export function resolveTarget(input: BackupTarget, env: Env = process.env): { re
   const invalid = (option: string, message: string) => invalidOption(option, `${option}: ${message}`, undefined)
   const url = typeof input?.url === 'string' ? input.url.replace(/(?<=[^/])\/+$/, '') : ''
   // A client on Windows may schedule backups to a directory of the managers, which has no drive.
-  if (/^file:\/[^?#]*$/.test(url) && (isPath(url) || isPath(url, { windows: false }))) return { url, s3: {} }
+  if (/^file:\/[^?#]*$/.test(url) && (isPath(url) || isPath(url, { windows: false }))) {
+    warnOfUnknownOptions('s3', input.s3, s3Options)
+    return { url, s3: {} }
+  }
   const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
   if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
     throw invalid('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
-  rejectUnknownOptionsIn('s3', input.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
+  rejectUnknownOptionsIn('s3', input.s3, s3Options)
   const s3 = s3From(env, input.s3)
   const { accessKeyId, secretAccessKey, sessionToken = 'none', region = 'none', endpoint = 'https://none' } = s3
   if (accessKeyId === undefined || secretAccessKey === undefined)

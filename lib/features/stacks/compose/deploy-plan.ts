@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
 import type { ServiceMode } from '../../../model/spec/mode.js'
 import { resolveDependency } from '../../../model/spec/order.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
@@ -36,8 +37,10 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
     /** Services in the file whose profiles are not active. They are left unchanged. */
     readonly leftOut?: readonly string[] | undefined
   },
-  { prune = false }: { readonly prune?: boolean | undefined } = {},
+  options: { readonly prune?: boolean | undefined } = {},
 ): DeployPlan<Current> {
+  warnOfUnknownOptions('deployPlan', options, ['prune'])
+  const { prune = false } = options
   const create: ServiceSpec[] = []
   const update: { current: Current; spec: ServiceSpec }[] = []
   const unchanged: Current[] = []

@@ -1,3 +1,4 @@
+import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
 import { type EnvNote, readEnvText, valuesOf } from './source/env-file.js'
 import { readEnvOption, warningsOf } from './source/env-option.js'
 import type { Environment } from './source/interpolate.js'
@@ -11,8 +12,10 @@ import { checkedRead, type ReadFile } from './source/referenced-files.js'
  */
 export async function loadEnvFile(
   file: string,
-  { env, read = readAtMost }: { readonly env: Environment; readonly read?: ReadFile | undefined },
+  options: { readonly env: Environment; readonly read?: ReadFile | undefined },
 ): Promise<{ readonly vars: Readonly<Record<string, string>>; readonly warnings: readonly EnvNote[] }> {
+  warnOfUnknownOptions('loadEnvFile', options, ['env', 'read'])
+  const { env, read = readAtMost } = options
   const found = await readEnvOption(file, checkedRead(read), (text) => readEnvText(text, env))
   return { vars: valuesOf(found), warnings: warningsOf(found) }
 }

@@ -2,6 +2,7 @@
  * `skein server upgrade`: backs up the cluster, then upgrades a context's servers one at a time over SSH. A context is a
  * cluster's credential and SSH targets, saved under a name on the user's machine.
  */
+
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { invalidOption } from '../../../model/options.js'
@@ -9,7 +10,16 @@ import type { WithSession } from '../command.js'
 import { contextsFile } from '../contexts.js'
 import type { ExitCode } from '../exit-codes.js'
 import { type CliSession, passphraseIn } from '../session.js'
-import { printServerChange, remoteCommand, routedOption, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
+import {
+  installerFlags,
+  printServerChange,
+  remoteCommand,
+  routedOption,
+  type ServerFlags,
+  serverOptions,
+  withNode,
+  withPlan,
+} from './server.js'
 
 export function addUpgradeCommand(program: Command, withSession: WithSession): void {
   const server = program.commands.find((command) => command.name() === 'server') as Command
@@ -45,6 +55,13 @@ async function upgrade(
   const defaultBackupPath = join(dirname(contextsFile(deps) ?? ''), 'backups', `before-upgrade-${time}.skein`)
   const [backup, node] = [resolve(deps.cwd, flags.backup ?? defaultBackupPath), flags.node && resolve(deps.cwd, flags.node)]
   const { upgradeServers } = await import('../../servers/index.js')
-  const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(deps) })
+  const change = await upgradeServers({
+    ...installerFlags(flags),
+    ...options,
+    context,
+    backup,
+    node,
+    passphrase: passphraseIn(deps),
+  })
   return printServerChange(session, change, flags, `the context's servers run skein ${deps.version}`)
 }

@@ -239,8 +239,18 @@ export function printServerChange(
   return isApplied || flags.plan ? exitCodes.done : exitCodes.failed
 }
 
+/** The flags that are also options of the installer, which warns of any other. */
+export function installerFlags(flags: ServerFlags): object {
+  const names = ['advertise', 'firewall', 'routed', 'found', 'name', 'purge', 'force', 'nodeMirror', 'nodeSha256']
+  return Object.fromEntries(Object.entries(flags).filter(([name]) => names.includes(name)))
+}
+
 function installOptions(session: CliSession, flags: InstallFlags) {
-  return { ...flags, node: flags.node && resolve(session.deps.cwd, flags.node), settings: settingsOf(session, flags) }
+  return {
+    ...installerFlags(flags),
+    node: flags.node && resolve(session.deps.cwd, flags.node),
+    settings: settingsOf(session, flags),
+  }
 }
 
 async function addAll(session: CliSession, targets: readonly string[], input: InstallFlags & RestoreFlags): Promise<ExitCode> {
@@ -302,7 +312,11 @@ async function install(session: CliSession, flags: InstallFlags & { readonly joi
 }
 
 async function remove(session: CliSession, targets: readonly string[], flags: ServerFlags): Promise<ExitCode> {
-  const change = await (await importInstaller()).removeServers({ ...flags, ...serverOptions(session, flags), targets })
+  const change = await (await importInstaller()).removeServers({
+    ...installerFlags(flags),
+    ...serverOptions(session, flags),
+    targets,
+  })
   return printServerChange(session, change, flags, `removed ${targets.join(', ')}`)
 }
 

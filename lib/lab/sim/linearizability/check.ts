@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import { assert } from '../../../base/assert.js'
 import { SkeinError } from '../../../base/errors.js'
+import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
 import { checkedOperation, type Operation } from './history.js'
 import { searchKey } from './search.js'
 import { describeViolation } from './witness.js'
@@ -42,7 +43,9 @@ export type HistoryVerdict =
  * ])
  * console.log(outcome) // violated: the read missed a write that had completed
  */
-export function checkHistory(history: readonly Operation[], { statesMax = 1_000_000 }: CheckOptions = {}): HistoryVerdict {
+export function checkHistory(history: readonly Operation[], options: CheckOptions = {}): HistoryVerdict {
+  warnOfUnknownOptions('checkHistory', options, ['statesMax'])
+  const { statesMax = 1_000_000 } = options
   if (!Number.isSafeInteger(statesMax) || statesMax < 1) {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `statesMax: expected a whole number from 1, got ${statesMax}`, {
       option: 'statesMax',

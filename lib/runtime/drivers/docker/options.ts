@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import type { RequiredDefined } from '../../../base/required-defined.js'
+import { optionAdvice } from '../../../base/values/unknown-options.js'
 import { parseSubnet, type Subnet } from '../../../model/traffic/subnet.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { sharedMemory } from '../process/task-files.js'
@@ -64,7 +65,9 @@ export function resolveDockerOptions(options: DockerDriverOptions): DockerSettin
   for (const [option, got] of Object.entries({ ...options, socket })) {
     const rule = Object.hasOwn(rules, option) ? rules[option as keyof DockerDriverOptions] : undefined
     if (got === undefined || rule?.[1](got)) continue
-    const problem = rule ? `expected ${rule[0]}, got ${String(got)}` : `unknown option; known: ${Object.keys(rules).join(', ')}`
+    const problem = rule
+      ? `expected ${rule[0]}, got ${String(got)}`
+      : `unknown option; ${optionAdvice(option, Object.keys(rules))}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `dockerDriver: ${option}: ${problem}`, { option, got })
   }
   return {

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import { timerMaxMs } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
+import { optionAdvice } from '../../../base/values/unknown-options.js'
 import { lineBytesMax } from '../line-splitter.js'
 
 /** How the driver reaches Kubernetes, and how much capacity it offers as one node. */
@@ -52,7 +53,9 @@ export function resolveKubernetesOptions(options: KubernetesDriverOptions) {
   for (const [option, got] of Object.entries({ ...required, ...options })) {
     const rule = Object.hasOwn(rules, option) ? rules[option as keyof KubernetesDriverOptions] : undefined
     if (got === undefined ? !Object.hasOwn(required, option) : rule?.[1](got)) continue
-    const problem = rule ? `expected ${rule[0]}, got ${String(got)}` : `unknown option; known: ${Object.keys(rules).join(', ')}`
+    const problem = rule
+      ? `expected ${rule[0]}, got ${String(got)}`
+      : `unknown option; ${optionAdvice(option, Object.keys(rules))}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `kubernetesDriver: ${option}: ${problem}`, { option, got })
   }
   return {
