@@ -4,8 +4,9 @@
  */
 
 import { messageOf } from '../../base/errors.js'
-import { invokeCallback, notifyListener } from '../../base/user-code.js'
+import { invokeCallback } from '../../base/user-code.js'
 import { driverDirOf } from '../../runtime/drivers/driver-dir.js'
+import { attachDriver, releaseDriver } from '../../runtime/drivers/driver-users.js'
 import { persistentProxiesOf } from '../../runtime/ingress/index.js'
 import type { PeerState } from '../wiring/peer-state.js'
 
@@ -18,13 +19,13 @@ export async function stopLeftoverTasks({ agent, dir, stored, options: { drivers
   try {
     for (const driver of agent === undefined ? drivers : []) {
       if (driver.recover === undefined) continue
-      notifyListener(`driver ${driver.name}: attach`, driver.attach?.bind(driver), {
+      attachDriver(driver, dir, {
         node: stored.node,
         dir: driverDirOf(dir.path, driver.name),
         logger,
         statusChanged() {},
       })
-      await invokeCallback('recover', () => driver.recover?.([])).finally(() => driver.close?.())
+      await invokeCallback('recover', () => driver.recover?.([])).finally(() => releaseDriver(driver, dir))
     }
     await (await persistentProxiesOf(dir.path)).end()
   } catch (error) {

@@ -7,7 +7,6 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/storage.js'
-import { notifyListener } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
@@ -20,6 +19,7 @@ import {
   type TaskReport,
 } from '../../protocol/contract/peers/session.js'
 import type { DriverHost, RuntimeDriver } from '../drivers/driver.js'
+import { attachDriver, releaseDriver } from '../drivers/driver-users.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
 import { openSession, runSession, type SessionParts } from './agent-session.js'
@@ -55,7 +55,7 @@ export interface AgentOptions {
   readonly description: (probeErrors: ReadonlyMap<string, string>) => Promise<NodeDescription>
   /** The host:port at which this peer accepts links. Called again for each session. */
   readonly address: () => string
-  /** The agent owns the drivers and closes them when it stops. */
+  /** The agent closes each driver when it stops, unless another agent still uses it. */
   readonly drivers: readonly RuntimeDriver[]
   /** The ids of the node's generic resources. */
   readonly generic?: GenericIds
@@ -199,7 +199,7 @@ export class Agent implements AsyncDisposable {
   async start(): Promise<void> {
     const { node, driverDir } = this.#options
     for (const driver of this.#registry.all())
-      notifyListener(`driver ${driver.name}: attach`, driver.attach?.bind(driver), {
+      attachDriver(driver, this, {
         node,
         dir: driverDir?.(driver.name),
         logger: this.#logger,
@@ -305,7 +305,7 @@ export class Agent implements AsyncDisposable {
     await this.#logs?.close()
     for (const driver of this.#registry.all()) {
       try {
-        await responseWithin(clock, driverCloseMs, Promise.resolve(driver.close?.()), undefined, 'close')
+        await responseWithin(clock, driverCloseMs, releaseDriver(driver, this), undefined, 'close')
       } catch (error) {
         this.#logger.warn({ driver: driver.name, why: messageOf(error) }, 'could not close a driver')
       }

@@ -111,6 +111,7 @@ type Stopped =
 
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
+  readonly #createdAt: Date
   /** Cancels the driver's `prepare` and `start`, and the checks. It aborts when a stop is requested, or the start has failed. */
   readonly #cancel = new AbortController()
   /** A promise instead of a second signal, because on Node 20 signals are slow to create, to read and to collect. */
@@ -139,6 +140,7 @@ export class TaskRunner {
 
   constructor(options: TaskRunnerOptions) {
     this.#options = options
+    this.#createdAt = new Date(options.clock.wallMs())
     this.#report = options.report
     this.#task = options.task
     this.#awaitsCaller = options.task.spec.attach !== undefined && options.unit === undefined
@@ -266,12 +268,11 @@ export class TaskRunner {
       // An aborted reader ends quietly, as in a driver's own logs.
       await (signal === undefined ? this.#prepared.promise : abortable(this.#prepared.promise, signal, 'logs').catch(() => {}))
     }
-    const { unit } = this
-    const lines =
-      unit === undefined || unit.isSelfSupervised
-        ? (unit ?? this.#options.retainedLog)?.logs(options)
-        : checkedLines(unit, options)
-    if (lines !== undefined) yield* await Promise.resolve(lines)
+    const { task, driver, retainedLog } = this.#options
+    const log = this.unit ?? retainedLog
+    if (log === undefined) return
+    if (this.unit?.isSelfSupervised) yield* await Promise.resolve(log.logs(options))
+    else yield* checkedLines(driver(task.spec.driver), log, options, this.#createdAt)
   }
 
   async #run(): Promise<void> {

@@ -3,6 +3,7 @@
  * calls get timeouts and warnings, and whatever was started is stopped. A unit with `isSelfSupervised`, such as a Docker
  * container's, gets no timeout for `start` and `remove`.
  */
+import { constants } from 'node:os'
 import { abortable } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -178,13 +179,27 @@ export function endOfUnit(unit: Unit): Promise<UnitEnd> {
 /** A missing exit code counts as a failure. */
 function endOf(end: UnitEnd): TaskEnd {
   const code = exitCodeOf(end)
-  const reason =
-    end?.why ?? (code === undefined ? `unit.wait gave no exit code: expected { code }, got ${kindOf(end)}` : undefined)
+  const signal = code === undefined ? signalOf(end) : undefined
+  const reason = end?.why ?? (signal ? `killed by ${signal}` : code === undefined ? withoutCode(end) : undefined)
   return {
-    code: code ?? 1,
+    code: code ?? (signal ? 128 + constants.signals[signal] : 1),
     ...(reason !== undefined && { reason: driverReason(reason) }),
     ...(end?.isInterrupted && { isInterrupted: true }),
   }
+}
+
+/** After a signal, Node reports a child's end as `{ code: null, signal }`, which a driver may pass on. */
+function signalOf(end: object | undefined): NodeJS.Signals | undefined {
+  const { signal }: { readonly signal?: unknown } = end ?? {}
+  return typeof signal === 'string' && Object.hasOwn(constants.signals, signal) ? (signal as NodeJS.Signals) : undefined
+}
+
+function withoutCode(end: UnitEnd | undefined): string {
+  const problem =
+    typeof end === 'object' && end !== null
+      ? `code is ${kindOf(end.code)}; expected a whole number, which after a signal is 128 plus the signal's number`
+      : `expected { code }, got ${kindOf(end)}`
+  return `unit.wait gave no exit code: ${problem}`
 }
 
 function exitCodeOf(end: UnitEnd | number | undefined): number | undefined {

@@ -4,6 +4,7 @@
  * is stored on disk before it starts, so that a restarted peer can adopt what still runs. A self-fencing task is one that must
  * stop when the node loses contact with the leader.
  */
+
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -19,6 +20,7 @@ import { isOtherTask, isTerminal, taskStateRank } from '../../model/tasks/task.j
 import { emptyCatalog } from '../../model/traffic/catalog.js'
 import type { AssignedTask, Assignments, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, Unit } from '../drivers/driver.js'
+import { isSecondUse } from '../drivers/driver-users.js'
 import type { DriverRegistry } from '../drivers/registry.js'
 import { callDriver, type DriverCaller, requireMapByTask } from './driver-calls.js'
 import type { TaskPayloads } from './driver-input.js'
@@ -435,7 +437,7 @@ export class AgentWorker {
   /** Collects the logs of earlier tasks. Never rejects, because the node works without them. */
   async #findRetainedLogs(): Promise<void> {
     const { drivers, logger } = this.#options
-    for (const driver of drivers.all()) {
+    for (const driver of drivers.all().filter((each) => !isSecondUse(each))) {
       try {
         const retained = await callDriver(
           driver,

@@ -31,7 +31,7 @@ export interface RuntimeDriver {
    * @internal
    */
   readonly isSelfSupervised?: true
-  /** Called once, before `recover` and `prepare`. */
+  /** Called once by each peer, before `recover` and `prepare`. A driver that cannot serve a second peer throws here. */
   attach?(host: DriverHost): void
   /** The driver's present condition, which becomes part of the node's description. Synchronous. Needs `attach`. */
   status?(): DriverStatus
@@ -66,7 +66,10 @@ export interface RuntimeDriver {
   retain?(update: RetentionUpdate, type: 'complete' | 'incremental'): void
   /** The generic resources of the container that this task would start again. @internal */
   retainedIds?(task: Pick<Assigned, 'id' | 'service' | 'isHeld'>): Assigned['genericIds']
-  /** Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. */
+  /**
+   * Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. If peers share the driver,
+   * their calls wait until the last of them stops.
+   */
   close?(): Promise<void>
 }
 

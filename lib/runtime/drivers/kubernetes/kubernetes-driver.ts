@@ -7,6 +7,7 @@ import { silentLogger } from '../../../base/logger.js'
 import { mkdir } from '../../../base/storage/queued-files.js'
 import { kubernetesAbilities, kubernetesDriverName } from '../../../model/nodes/driver-abilities.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
+import { invalidOption } from '../../../model/options.js'
 import type { Assigned, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
 import { isDuplicate, isTransientApiError, KubernetesApi, retryMs, statusOf } from './api.js'
@@ -34,6 +35,7 @@ import { peerLabel, watchPods } from './watch.js'
 export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDriver {
   const settings = resolveKubernetesOptions(options)
   let pods: Pods | undefined
+  let isAttached = false
   // The contract suite uses a driver without a peer.
   const attached = (): Pods =>
     (pods ??= new Pods(settings, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} }))
@@ -42,6 +44,13 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
     isSelfSupervised: true,
     abilities: kubernetesAbilities,
     attach(host) {
+      if (isAttached)
+        throw invalidOption(
+          'drivers',
+          'drivers: another peer uses this kubernetes driver; call kubernetesDriver() for each peer',
+          undefined,
+        )
+      isAttached = true
       pods?.close()
       pods = new Pods(settings, host)
     },
@@ -52,7 +61,10 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
     recover: (tasks) => attached().recover(tasks),
     kept: () => attached().kept(),
     setBudgets: (minRunning) => attached().budgets.set(minRunning),
-    close: async () => pods?.close(),
+    async close() {
+      isAttached = false
+      pods?.close()
+    },
   }
 }
 

@@ -3,7 +3,7 @@
  * usual configuration and many entry points rely on that path, and it works with FIFOs.
  */
 import { execFile } from 'node:child_process'
-import { closeSync, constants, openSync, unlinkSync } from 'node:fs'
+import { closeSync, constants, existsSync, openSync, unlinkSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
 
@@ -23,7 +23,7 @@ const batchSize = 32
 export class OutputPipes {
   readonly #dir: string
   /** FIFOs that nobody has opened yet. */
-  readonly #paths: string[] = []
+  #paths: string[] = []
   #made = 0
   #making: Promise<boolean> | undefined
   #isUnavailable = process.platform !== 'linux'
@@ -35,6 +35,8 @@ export class OutputPipes {
 
   /** Reserves two FIFOs for one task. Returns undefined if none are available; the task then gets sockets. */
   async reserve(): Promise<PipePaths | undefined> {
+    // At a user's last logout, systemd deletes that user's files in /dev/shm.
+    this.#paths = this.#paths.filter((path) => existsSync(path))
     while (this.#paths.length < 2) {
       if (this.#isUnavailable) return undefined
       this.#making ??= this.#make().finally(() => {

@@ -1,5 +1,5 @@
 /**
- * The driver that runs tasks as child processes, and makes sure that none outlives its peer. Each driver instance has a mark: a
+ * The driver that runs tasks as child processes, and makes sure that none outlives its peer. Each start of a driver has a mark: a
  * random id that its tasks carry in SKEIN_GUARD, by which leftover processes are found. The guardian is a helper shell that kills
  * the tasks if the peer dies.
  */
@@ -72,8 +72,23 @@ export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver
   requireInteger('logBytesMax', logBytesMax, 2 * lineBytesMax)
   requireInteger('logFilesMax', logFilesMax, 1)
   requireInteger('endedLogsBytesMax', endedLogsBytesMax, 0)
-  const logStore = new LogStore({ dir, bytesMax: logBytesMax, filesMax: logFilesMax, endedBytesMax: endedLogsBytesMax })
-  return new ProcessDriver(dir, logStore)
+  const logOptions = { dir, bytesMax: logBytesMax, filesMax: logFilesMax, endedBytesMax: endedLogsBytesMax }
+  // A use after `close` is a new start, with a mark and a guardian of its own.
+  let start: ProcessDriver | undefined
+  const started = (): ProcessDriver => (start ??= new ProcessDriver(dir, new LogStore(logOptions)))
+  return {
+    name: 'process',
+    abilities: ['exec', 'stats'],
+    describe: () => started().describe(),
+    prepare: (task, signal) => started().prepare(task, signal),
+    recover: () => started().recover(),
+    kept: () => started().kept(),
+    async close() {
+      const ending = start
+      start = undefined
+      await ending?.close()
+    },
+  }
 }
 
 /** The on-disk record of a running task's first process. The start time guards against pid reuse. */
@@ -99,9 +114,7 @@ const sweepMaxMs = 15_000
 /** The interval for polling whether killed processes have ended. */
 const endPollMs = 5
 
-class ProcessDriver implements RuntimeDriver {
-  readonly name = 'process'
-  readonly abilities = ['exec', 'stats'] as const
+class ProcessDriver {
   readonly #dir: string | undefined
   readonly #logs: LogStore
   readonly #mark = randomUUID()

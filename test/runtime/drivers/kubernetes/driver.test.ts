@@ -322,3 +322,11 @@ t.test('a ping fails while the API server hangs, and while the watch cannot see 
   await trouble(/none/)
   await t.resolves(ping())
 })
+
+t.test('a second peer is refused until the first has closed the driver', async (t) => {
+  const { driver } = await setUp(t)
+  const attach = () => driver.attach?.({ node: 'two', dir: undefined, logger: silentLogger, statusChanged() {} })
+  t.throws(attach, { code: 'ERR_SKEIN_INVALID_OPTION', message: /another peer uses this kubernetes driver/ })
+  await driver.close?.()
+  t.doesNotThrow(attach)
+})
