@@ -32,6 +32,7 @@ export const claims = {
   'quick-failover': 'a leader whose process died is replaced as soon as the other nodes are notified',
   liveness: 'once the faults end, the group leads, commits, converges and goes quiet',
   'core-threw': 'the core throws nothing but its documented refusals',
+  'hook-threw': "the caller's own hooks throw nothing",
 } as const
 /** One of the claims about Raft that the simulator verifies. */
 export type CheckName = keyof typeof claims

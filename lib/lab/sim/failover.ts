@@ -4,12 +4,10 @@
  * evidence that the peer has died.
  */
 
-import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { RaftId } from '../../raft/core/state.js'
-import { SimViolation } from './checks.js'
-import { RaftSim, type Verdict } from './raft-sim.js'
+import { RaftSim, type Verdict, violatedVerdict } from './raft-sim.js'
 import type { SimHooks } from './sim-context.js'
 import type { SimNode } from './sim-node.js'
 import { checkedOptions, oneOf, resultFields } from './sim-options.js'
@@ -76,8 +74,7 @@ export function simulateFailover(options: FailoverOptions): Verdict {
     }
     return { outcome: 'held', seed, step: sim.step, counts: sim.checks.counts }
   } catch (error) {
-    const check = error instanceof SimViolation ? error.check : 'core-threw'
-    return { outcome: 'violated', seed, step: sim.step, check, message: messageOf(error), error }
+    return violatedVerdict(seed, sim.step, error)
   }
 }
 

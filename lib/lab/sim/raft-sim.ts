@@ -3,6 +3,7 @@
  * client or operator action, a `trouble` event injects a fault, and "calm" means that faults have stopped. "Core" has two
  * meanings here: a node's Raft state machine (as in `plan.core`), and the quorum that is healed in phase two.
  */
+
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
@@ -12,10 +13,11 @@ import type { ConfState, RaftId } from '../../raft/core/state.js'
 import { BOOT_INDEX, type CheckName, InvariantChecker, type RunCounts, SimViolation } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { EventQueue } from './event-queue.js'
+import { named, namedHooks } from './named-hooks.js'
 import type { SimContext, SimEvent, SimHooks } from './sim-context.js'
 import { SimNetwork } from './sim-network.js'
 import { bootSnapshot, SimNode } from './sim-node.js'
-import { checkedOptions, type SimOptions } from './sim-options.js'
+import { checkedOptions, checkedPlan, type SimOptions } from './sim-options.js'
 import { planFor, randomStreamFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
 import { canLose, chooseMinimalQuorum } from './survivors.js'
 import { describeEvent } from './trace.js'
@@ -59,9 +61,15 @@ export function simulate(options: SimOptions): Verdict {
     sim.runCalm()
     return { outcome: 'held', seed, step: sim.step, counts: sim.checks.counts }
   } catch (error) {
-    const check = error instanceof SimViolation ? error.check : 'core-threw'
-    return { outcome: 'violated', seed, step: sim.step, check, message: messageOf(error), error }
+    return violatedVerdict(seed, sim.step, error)
   }
+}
+
+/** @internal */
+export function violatedVerdict(seed: number, step: number, thrown: unknown): Verdict {
+  const check = thrown instanceof SimViolation ? thrown.check : 'core-threw'
+  const error = check === 'hook-threw' ? (thrown as SimViolation).cause : thrown
+  return { outcome: 'violated', seed, step, check, message: messageOf(thrown), error }
 }
 
 const NODES_MAX = 8
@@ -99,9 +107,9 @@ export class RaftSim implements SimContext, SimGroup {
     rejectAsync('options', { adjust }, ['adjust'])
     rejectAsync('hooks', hooks, ['createCore', 'found', 'carry', 'apply', 'tickLength', 'readDamaged'])
     const plan = planFor(seed, eventsMax, new Set(without))
-    this.plan = adjust === undefined ? plan : adjust(plan)
-    this.hooks = hooks
-    this.trace = trace && ((line) => notifyListener('trace', trace, line))
+    this.plan = adjust === undefined ? plan : checkedPlan(adjust(plan), plan)
+    this.hooks = namedHooks(hooks)
+    this.trace = trace && named('trace', (line: string) => notifyListener('trace', trace, line))
     // Each number selects an independent random stream of the same seed.
     this.network = new SimNetwork(this.plan.network, randomStreamFor(seed, 1))
     this.#random = randomStreamFor(seed, 2)

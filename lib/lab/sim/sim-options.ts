@@ -4,6 +4,7 @@
  */
 
 import { SkeinError } from '../../base/errors.js'
+import { kindOf } from '../../base/user-code.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type CheckName, claims } from './checks.js'
 import type { SimHooks } from './sim-context.js'
@@ -63,6 +64,14 @@ export function checkedOptions(options: SimOptions): SimOptions {
     else if (typeof hook !== 'function') throw invalid(`hooks.${name}`, 'a function', hook)
   }
   return { ...options, without: oneOf('without', [...without], ingredients), skip: oneOf('skip', [...skip], Object.keys(claims)) }
+}
+
+/** Checks what `adjust` has made of a plan. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkedPlan(adjusted: SimPlan, plan: SimPlan): SimPlan {
+  const missing = Object.entries(plan).find(([key, value]) => typeof value === 'object' && !adjusted?.[key as keyof SimPlan])
+  if (missing === undefined) return adjusted
+  const got = typeof adjusted === 'object' && adjusted !== null ? `one without ${missing[0]}` : kindOf(adjusted)
+  throw invalid('adjust', 'it to return the whole plan, as (plan) => ({ ...plan, nodes: 3 }) does', got)
 }
 
 export function oneOf<Name>(option: string, names: readonly Name[], known: readonly unknown[]): readonly Name[] {

@@ -52,3 +52,18 @@ t.test('simulateFailover refuses a misspelled hook or incident', async (t) => {
     t.throws(() => simulateFailover(options), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
   }
 })
+
+t.test("an error in the user's own code is not blamed on the core", async (t) => {
+  const cause = new Error('a typo')
+  const fail = (): never => {
+    throw cause
+  }
+  for (const hook of ['carry', 'apply']) {
+    const verdict = { outcome: 'violated', check: 'hook-threw', message: `hooks.${hook} threw: a typo`, error: cause }
+    t.has(simulate({ seed: 1, hooks: { [hook]: fail } }), verdict)
+    t.has(simulateFailover({ seed: 1, incident: 'sleeper', hooks: { [hook]: fail } }), verdict)
+  }
+  t.has(simulate({ seed: 1, trace: fail }), { check: 'hook-threw', message: 'trace threw: a typo' })
+  t.throws(() => simulate({ seed: 1, adjust: (() => ({ nodes: 3 })) as never }), { message: /adjust: .*got one without/ })
+  t.throws(() => simulate({ seed: 1, adjust: (() => {}) as never }), { message: /adjust: expected .*plan/ })
+})

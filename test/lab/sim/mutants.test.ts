@@ -340,6 +340,7 @@ const mutants: readonly Mutant[] = [
     within: 20,
     hooks: nodes((config) => new ThrowsOnTick(config)),
   },
+  { name: 'a hook that throws', breaks: 'hook-threw', within: 1, hooks: { carry: () => JSON.parse('') } },
 ]
 
 function forgetVote(start: MemoryStorageStart): MemoryStorageStart {
