@@ -2,6 +2,7 @@
  * Wraps the state machine, transport and listeners that an app passes to the public `Raft` class. It validates their results, and
  * records the exception that stops the member. `Raft` has no logger, so mistakes in the app's code become process warnings.
  */
+
 import { types } from 'node:util'
 import { deferred } from '../base/async/deferred.js'
 import type { Clock } from '../base/clock.js'
@@ -10,19 +11,19 @@ import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/mac
 import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 import { kindOf, rejectAsync, rejectGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
+import { MachineUse, type MachineUser } from './machine-use.js'
 import { captureSnapshot, type EntryPosition, type RaftTransport } from './runner/index.js'
 import type { CommandMachine, StateMachine } from './typed-machine.js'
 
 /** How long a stop waits for a running `restore`. */
 const restoreStopMs = 3_000
 
-interface Member {
-  readonly id: RaftId
-  readonly clusterId: string
+interface Member extends MachineUser {
   readonly clock: Clock
 }
 
 export class AppCode<C, R> implements CommandMachine<R> {
+  readonly use: MachineUse
   readonly #machine: StateMachine<C, R, AnySnapshot>
   readonly #member: Member
   /** The exception that has stopped this member. */
@@ -35,6 +36,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
     requireMachine(machine)
     this.#machine = machine
     this.#member = member
+    this.use = new MachineUse(machine, member)
   }
 
   /**
@@ -55,6 +57,8 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   apply(bytes: Uint8Array, at: EntryPosition): R {
+    this.use.rejectForeignState()
+    this.use.claim()
     const command = this.orStop('codec.decode', () => checkDecoded(this.#machine.codec.decode(bytes)))
     return this.orStop('stateMachine.apply', () => this.#machine.apply(command, at))
   }
@@ -66,6 +70,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   async restore(chunks: AsyncGenerator<Uint8Array>): Promise<void> {
+    this.use.claim()
     const [name, abandoned] = ['stateMachine.restore', deferred()]
     this.#abandonRestore = () => {
       this.#warn(`${name} has not finished, and stop() no longer waits for it`)
@@ -124,6 +129,11 @@ export class AppCode<C, R> implements CommandMachine<R> {
     const { name, error: cause } = this.#failure
     const message = `this peer stopped because ${name} threw: ${messageOf(cause)}. The command may be in the log. Fix ${name}, then restart the peer`
     return new SkeinError(error.code, message, error.detail, { cause })
+  }
+
+  /** Warns if the member has stopped by itself, because an app need not watch `ended`. An exception of the app has warned already. */
+  reportEnd(error: unknown): void {
+    if (error !== undefined && this.#failure === undefined) this.#warn(`stopped: ${messageOf(error)}`)
   }
 
   #stoppedBy(name: string, thrown: unknown): unknown {

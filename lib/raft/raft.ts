@@ -39,7 +39,7 @@ type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' 
 
 /** What `Raft.open` needs: an identity, a transport and a state machine. */
 export interface RaftPeerOptions<C, R> extends Inherited {
-  /** Receives the committed commands. It must be empty. */
+  /** Receives the committed commands. It must be empty, and serve no other member. */
   readonly stateMachine: StateMachine<C, R, AnySnapshot>
   /**
    * Raft ids of the initial voters, including this peer. Give each of them the same list. Ignored once a log exists. A peer
@@ -84,6 +84,7 @@ export interface ReadOptions extends WaitOptions {
  * @see Ongaro 2014 §4 (members), §6 (clients)
  */
 export class Raft<C, R> implements AsyncDisposable {
+  readonly #id: RaftId
   readonly #runner: RaftRunner
   readonly #app: AppCode<C, R>
   readonly #clock: Clock
@@ -101,6 +102,7 @@ export class Raft<C, R> implements AsyncDisposable {
     options: RaftPeerOptions<C, R>,
     clock: Clock,
   ) {
+    this.#id = options.id
     this.#runner = runner
     this.#removedIds = machine.removed
     this.#app = app
@@ -109,6 +111,7 @@ export class Raft<C, R> implements AsyncDisposable {
     this.#autopilot = options.autopilot && this.#makeAutopilot(options.autopilot)
     this.#members = membersOf(runner.status().conf)
     runner.observe((event) => event.type === 'conf' && this.#recordRemoved(event.conf))
+    void runner.ended.then((error) => app.reportEnd(error))
   }
 
   /**
@@ -128,24 +131,31 @@ export class Raft<C, R> implements AsyncDisposable {
   static async open<C, R>(options: RaftPeerOptions<C, R>): Promise<Raft<C, R>> {
     const { id, stateMachine, bootstrap, autopilot, clock = systemClock, random = systemRandom } = options
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a whole number from 1 to 281474976710655')
-    const app = new AppCode(stateMachine, { id, clusterId: options.clusterId, clock })
+    const app = new AppCode(stateMachine, { id, clusterId: options.clusterId, dir: options.dir, clock })
     if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files
     const machine = new TypedMachine(app)
     const runnerOptions = {
       ...options,
       stateMachine: machine,
+      deduplicates: true,
       transport: app.transport(options.transport),
       bootstrap: bootstrap === undefined ? undefined : firstVoters(id, bootstrap),
       clock,
       random,
     }
     const runner = await RaftRunner.openResolved(resolveRunnerOptions(runnerOptions, 'Raft.open', ['autopilot']))
+    try {
+      app.use.rejectForeignState()
+    } catch (error) {
+      await runner.stop()
+      throw error
+    }
     return new Raft(runner, machine, app, options, clock)
   }
 
   /** This peer's raft id. */
   get id(): RaftId {
-    return this.#runner.status().id
+    return this.#id
   }
 
   /** Never rejects. Resolves to undefined after stop(), to the error if this peer failed by itself. */
@@ -220,7 +230,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * Reads from the state machine. Works on any peer.
    * @param look Called once, synchronously, when the machine may be read.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED,
-   * ERR_SKEIN_STORAGE, or what `look` throws
+   * ERR_SKEIN_STORAGE, ERR_SKEIN_REMOVED (this member was removed), or what `look` throws
    * @see Ongaro 2014 §6.4, §6.4.1
    * @example
    * import type { Raft } from 'skein/raft'
@@ -237,17 +247,19 @@ export class Raft<C, R> implements AsyncDisposable {
     if (consistency !== 'linearizable' && consistency !== 'lease' && consistency !== 'stale') {
       throw unexpectedOption('consistency', consistency, 'linearizable, lease or stale')
     }
-    if (consistency === 'lease') return await this.#runner.readByLease(look, wait)
-    if (consistency === 'linearizable') await this.#runner.read(wait)
+    if (consistency === 'lease') return await this.#asMember(() => this.#runner.readByLease(look, wait))
+    if (consistency === 'linearizable') await this.#asMember(() => this.#runner.read(wait))
     return look()
   }
 
   /**
    * Resolves once everything committed before the call is applied here.
-   * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE
+   * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE,
+   * ERR_SKEIN_REMOVED
    */
   barrier(o?: WaitOptions): Promise<void> {
-    return this.#runner.barrier(waitOf('barrier', o))
+    const wait = waitOf('barrier', o)
+    return this.#asMember(() => this.#runner.read(wait))
   }
 
   /**
@@ -311,8 +323,8 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * Removes a member permanently, if a majority of the other voters is reachable.
-   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND
+   * Removes a member permanently, if a majority of the other voters is reachable. Does nothing for a former member.
+   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND (it never was a member)
    */
   remove(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('remove', id, o)
@@ -362,8 +374,15 @@ export class Raft<C, R> implements AsyncDisposable {
     await this.verifyLeader(wait)
     if (action.startsWith('add') && this.#removedIds.has(id)) throw removedMemberError(id)
     const { conf, progress } = this.#runner.status()
+    if (action === 'remove' && this.#removedIds.has(id)) return conf
     const change = planMember(action, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
     return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, wait)
+  }
+
+  /** No leader responds to a removed member, so its read would wait for the deadline, and then blame the quorum. */
+  async #asMember<T>(read: () => Promise<T>): Promise<T> {
+    if (this.#removedIds.has(this.#id)) throw removedMemberError(this.#id)
+    return await read()
   }
 
   #makeAutopilot(options: AutopilotOptions): Autopilot {

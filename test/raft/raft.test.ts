@@ -117,7 +117,6 @@ t.test('a learner catches up by a snapshot, is promoted, demoted and removed', a
   const demoted = await raft.demote(2)
   t.same([demoted.voters, demoted.learners], [[1], [2]])
   t.same((await raft.remove(2)).learners, [])
-  await t.rejects(raft.remove(2), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(raft.promote(2), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 

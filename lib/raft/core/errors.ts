@@ -69,7 +69,7 @@ export function proposalDropped(reason: DropReason): RaftError {
 
 export function otherHistory({ index, ours, theirs }: { index: number; ours: number; theirs: number }): RaftError {
   const message = `entry ${index} is committed here in term ${ours}, and the leader has another one there, of term ${theirs}`
-  return new RaftError('ERR_OTHER_HISTORY', message)
+  return Object.assign(new RaftError('ERR_OTHER_HISTORY', message), { terms: [ours, theirs] })
 }
 
 /** True for a RaftError of this code, also when two copies of skein are loaded. */

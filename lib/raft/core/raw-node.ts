@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import { rejectAsync } from '../../base/user-code.js'
+import { rejectAsync, warnProcess } from '../../base/user-code.js'
 import { votesAlone } from './campaign.js'
 import { encodeConfChange } from './conf-change.js'
 import { entriesSizeBytes } from './entries.js'
@@ -73,6 +73,7 @@ export class RawNode {
     rejectAsync('options', options, ['random'])
     rejectAsync('storage', options.storage, ['initialState', 'entries', 'term', 'firstIndex', 'lastIndex', 'snapshot'])
     this.raft = new Raft(resolveRaftOptions(options))
+    claimStorage(options)
     this.#lastSoftState = this.raft.softState
     this.#lastHardState = this.raft.hardState
   }
@@ -347,4 +348,17 @@ export class RawNode {
 
 function appliedMessage(id: RaftId, entries: readonly Entry[]): Message {
   return makeMessage('MsgStorageApplyResp', APPLY_THREAD, id, 0, { entries })
+}
+
+/** The node that each storage has served last. */
+const storageUsers = new WeakMap<object, number>()
+
+/** A node has no `stop`, so a storage that is shared cannot be told from one that is handed on, and is not refused. */
+function claimStorage({ id, storage }: RaftOptions): void {
+  const user = storageUsers.get(storage) ?? id
+  if (user !== id)
+    warnProcess(
+      `RawNode: storage: node ${user} uses it, and would overwrite the log and the vote of node ${id}; give each its own`,
+    )
+  storageUsers.set(storage, id)
 }

@@ -27,6 +27,8 @@ export interface RaftRunnerOptions {
   readonly stateMachine: StateMachine<AnySnapshot>
   /** Makes one entry of each command. The entries of one call are appended together, or not at all. @internal */
   readonly entriesOf?: ((commands: Uint8Array[]) => Uint8Array[]) | undefined
+  /** The state machine applies a command with a request id only once, so errors may advise a retry. @internal */
+  readonly deduplicates?: boolean | undefined
   /** Carries frames and snapshots to the other peers. */
   readonly transport: RaftTransport
   /** The source of time and timers. */
@@ -102,6 +104,7 @@ export function resolveRunnerOptions(
     tickMs: 100,
     electionTicks: 10,
     restsWhenIdle: false,
+    deduplicates: false,
     onSnapshotFailed: (reason: string, to?: RaftId) => {
       const what = to === undefined ? 'failed, so the log keeps growing' : `cannot be sent to member ${to}, which stays behind`
       process.emitWarning(`a Raft snapshot ${what}: ${reason}`, 'SkeinWarning')
@@ -121,7 +124,7 @@ export function resolveRunnerOptions(
     files: options.dir === undefined ? new MemoryFiles() : nodeFiles,
     bootstrap: undefined,
   }
-  const internal = ['entriesOf', 'restsWhenIdle']
+  const internal = ['entriesOf', 'restsWhenIdle', 'deduplicates']
   const known = ['id', 'clusterId', 'dir', 'stateMachine', 'transport', 'clock', 'random', ...own, ...Object.keys(defaults)]
   warnOfUnknownOptions(call, options, known.filter((name) => !internal.includes(name)) as (keyof RaftRunnerOptions)[], {
     ignored: internal,
@@ -141,7 +144,7 @@ export function resolveRunnerOptions(
   checkInteger(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
   checkInteger(resolved, 'maxPendingReads', 1, 1e7)
   checkInteger(resolved, 'segmentBytes', 1, 2 ** 40)
-  for (const flag of ['leaseReads', 'restsWhenIdle'] as const)
+  for (const flag of ['leaseReads', 'restsWhenIdle', 'deduplicates'] as const)
     if (typeof resolved[flag] !== 'boolean') throw unexpectedOption(flag, resolved[flag], 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
     throw unexpectedOption('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')

@@ -105,7 +105,7 @@ export class RaftLoop {
     this.node = makeCore(options, this.#storage)
     this.events = new RaftEvents(options.id)
     this.inbox = new Inbox(options, this.node)
-    this.proposals = new Proposals(options.clock)
+    this.proposals = new Proposals(options.clock, options)
     this.proposer = new Proposer(this.node, options, this.proposals)
     const { clock, random, stateMachine, transport } = options
     const { index, term, confState } = this.#storage.snapshot()

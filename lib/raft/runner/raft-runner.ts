@@ -18,7 +18,6 @@ import { notAVoter, notLeader, raftStoppedError } from './requests/rejections.js
 import { checkRequestOptions } from './requests/request-options.js'
 import { type RaftEvent, roleOf } from './role-events.js'
 import { type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
-import { copyFrame } from './wire/inbox.js'
 
 const debug = createDebug('skein:raft')
 
@@ -182,7 +181,7 @@ export class RaftRunner implements AsyncDisposable {
 
   /** Takes a copy of a frame from another peer. Malformed or foreign ones are dropped and counted. */
   receive(from: RaftId, frame: Uint8Array): void {
-    this.receiveWithoutCopy(from, copyFrame(from, frame))
+    this.receiveWithoutCopy(from, this.#loop.inbox.copy(from, frame))
   }
 
   /** Like `receive`, for a caller that will not modify the frame. @internal */

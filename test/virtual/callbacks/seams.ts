@@ -68,8 +68,8 @@ function diskRow(owner: 'WalFiles' | 'WalFile', method: string): Row {
   return {
     covers: [`${owner}.${method}`],
     named: /\/memory/,
-    // A file that cannot be removed only takes disk space. A failed transfer is retried.
-    outcomes: method === 'remove' ? {} : whenThrowing(method === 'readInto' ? 'waits' : 'fails'),
+    // An old snapshot that cannot be removed stops the member after the call has succeeded. A failed transfer is retried.
+    outcomes: whenThrowing(method === 'remove' ? 'warns' : method === 'readInto' ? 'stalls' : 'fails'),
     only: ['correct', 'async', 'throws', 'rejects', 'nonError'],
     async run(cell) {
       const files = Object.assign(new MemoryFiles(), { lock: async () => async () => {} })

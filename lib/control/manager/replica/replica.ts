@@ -68,6 +68,7 @@ export async function openReplica(options: ReplicaOptions): Promise<StoreReplica
     stateMachine: new EncryptedMachine(store, log, new RecordSealer('snapshots', sealing)),
     entriesOf: (commands) =>
       supports(store.view().cluster, 'sealedBatches') ? log.sealBatch(commands) : commands.map((each) => log.seal(each)),
+    deduplicates: true,
     transport: links,
     clock,
     random,

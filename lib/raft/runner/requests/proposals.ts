@@ -23,7 +23,10 @@ export interface ConfirmOptions extends WaitOptions {
 
 /** How long a proposal is waited for, and the id that makes it safe to repeat. */
 export interface ProposeOptions extends WaitOptions {
-  /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
+  /**
+   * With this id, `Raft.apply` applies a retry only once. `RaftRunner` only returns it in ERR_SKEIN_OUTCOME_UNKNOWN. Without it,
+   * that error has the entry's term and index as its id, which does not make a retry safe.
+   */
   readonly requestId?: string | undefined
 }
 
@@ -83,14 +86,18 @@ export class Proposal {
   }
 }
 
+type ProposalKind = 'command' | 'members'
+
 interface Waiter {
   readonly term: number
+  readonly kind: ProposalKind
   readonly proposal: Proposal
 }
 
 /** Pending proposals by log index. An appended entry may still commit, so a wait that ends early has an unknown outcome. All counts are of entries. */
 export class Proposals {
   readonly #clock: Clock
+  readonly #deduplicates: boolean
   readonly #waiting = new Map<number, Waiter>()
   readonly #commitSeconds = new SummaryCollector()
   #size = 0
@@ -99,8 +106,10 @@ export class Proposals {
   rejected = 0
   unknown = 0
 
-  constructor(clock: Clock) {
+  /** @param deduplicates The state machine applies a command with a request id only once. */
+  constructor(clock: Clock, { deduplicates = false } = {}) {
     this.#clock = clock
+    this.#deduplicates = deduplicates
   }
 
   /** Time from call to result, for committed proposals. */
@@ -113,9 +122,9 @@ export class Proposals {
   }
 
   /** Waits for the entry at `index`, which this leader has just taken into its log. */
-  wait(index: number, term: number, proposal: Proposal): void {
+  wait(index: number, term: number, proposal: Proposal, kind: ProposalKind = 'command'): void {
     assert(!this.#waiting.has(index), 'one proposal has one index')
-    this.#waiting.set(index, { term, proposal })
+    this.#waiting.set(index, { term, kind, proposal })
     this.#size += proposal.entryCount
     if (proposal.isAbortable) proposal.onAbort(() => this.#rejectAsUnknown(index, 'the caller no longer waits'))
   }
@@ -161,15 +170,19 @@ export class Proposals {
     if (waiter === undefined) return
     this.#forget(index, waiter)
     this.unknown += waiter.proposal.entryCount
-    waiter.proposal.reject(outcomeUnknown(waiter.proposal.requestId ?? `${waiter.term}/${index}`, reason, cause))
+    const message = `${reason}: the write may or may not have happened. ${this.#retryAdvice(waiter)}`
+    const requestId = waiter.proposal.requestId ?? `${waiter.term}/${index}`
+    waiter.proposal.reject(
+      new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, cause === undefined ? undefined : { cause }),
+    )
   }
-}
 
-function outcomeUnknown(requestId: string, reason: string, cause?: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
-  return new SkeinError(
-    'ERR_SKEIN_OUTCOME_UNKNOWN',
-    `${reason}: the write may or may not have happened. Retry with the same request id`,
-    { requestId },
-    cause === undefined ? undefined : { cause },
-  )
+  #retryAdvice({ kind, proposal }: Waiter): string {
+    if (kind === 'members') return "Check the leader's status().conf, and repeat the change if it is missing"
+    if (!this.#deduplicates)
+      return 'A retry may apply it twice; to avoid that, put an id in the command, and let the state machine skip a repeat'
+    return proposal.requestId === undefined
+      ? 'A retry may apply it twice; to avoid that, pass your own requestId from the first attempt on'
+      : 'Retry with the same request id'
+  }
 }

@@ -46,7 +46,7 @@ export class Proposer {
   }
 
   /**
-   * Flushes the queued commands, then calls `propose`, which must append exactly one entry.
+   * Flushes the queued commands, then calls `propose`, which must append exactly one change of members.
    * @throws {SkeinBug} the core is broken
    */
   put(propose: () => void, o: ProposeOptions): Promise<unknown> {
@@ -54,7 +54,7 @@ export class Proposer {
     const proposal = this.#admit(o)
     const rejection = this.#rejectionOf(propose)
     if (rejection !== undefined) throw rejection
-    this.#wait(proposal, this.#node.lastIndex())
+    this.#proposals.wait(this.#node.lastIndex(), this.#node.basicStatus().term, proposal, 'members')
     return proposal.promise
   }
 
@@ -88,7 +88,7 @@ export class Proposer {
     if (rejection === undefined)
       for (const { proposal } of commands) {
         index += proposal.entryCount
-        this.#wait(proposal, index)
+        this.#proposals.wait(index, this.#node.basicStatus().term, proposal)
       }
     else if (commands.length === 1) this.#reject(commands[0]!.proposal, rejection)
     return rejection
@@ -114,10 +114,6 @@ export class Proposer {
   #reject(proposal: Proposal, error: unknown): void {
     this.#proposals.rejected += proposal.entryCount
     proposal.reject(error)
-  }
-
-  #wait(proposal: Proposal, index: number): void {
-    this.#proposals.wait(index, this.#node.basicStatus().term, proposal)
   }
 }
 

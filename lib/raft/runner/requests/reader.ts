@@ -85,7 +85,7 @@ export class ReadCoordinator {
   }
 
   tick(nowMs: number, quorum: () => QuorumStatus): void {
-    this.#reads.expire(nowMs, ++this.#ticks, () => noQuorum(quorum()))
+    this.#reads.expire(nowMs, ++this.#ticks, () => noQuorum(quorum(), this.#options.id, this.#applier.conf))
     this.#sendRequest(this.#reads.tick(Math.ceil(this.#options.electionTicks / 2)))
   }
 

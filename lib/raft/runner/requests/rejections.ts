@@ -1,6 +1,6 @@
 /** The runner's errors. A definite failure and an unknown outcome have different codes. */
 import { type ConfChangeReason, messageOf, SkeinError } from '../../../base/errors.js'
-import { type BasicStatus, RaftError, type RaftId } from '../../core/index.js'
+import { type BasicStatus, type ConfState, RaftError, type RaftId } from '../../core/index.js'
 import type { QuorumStatus } from '../status.js'
 
 export function raftBusyError(limit: string): SkeinError<'ERR_SKEIN_BUSY'> {
@@ -61,11 +61,11 @@ export function notLeader({ id, lead }: Pick<BasicStatus, 'id' | 'lead'>): Skein
   return new SkeinError('ERR_SKEIN_NOT_LEADER', `this peer is not the leader: ${message}`, { leader })
 }
 
-export function noQuorum({ voters, reachable }: QuorumStatus): SkeinError<'ERR_SKEIN_NO_QUORUM'> {
-  return new SkeinError('ERR_SKEIN_NO_QUORUM', `no majority confirmed the read: ${reachable} of ${voters} voters respond`, {
-    voters,
-    reachable,
-  })
+export function noQuorum({ voters, reachable }: QuorumStatus, id: RaftId, conf: ConfState): SkeinError<'ERR_SKEIN_NO_QUORUM'> {
+  const reason = [conf.voters, conf.votersOutgoing, conf.learners].some((ids) => ids.includes(id))
+    ? `${reachable} of ${voters} voters respond`
+    : 'this peer is not a member; it was removed, or no leader has added it yet'
+  return new SkeinError('ERR_SKEIN_NO_QUORUM', `no majority confirmed the read: ${reason}`, { voters, reachable })
 }
 
 /** Converts a dropped proposal into the error for its proposer. Other errors pass through. */

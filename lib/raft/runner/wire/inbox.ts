@@ -1,7 +1,7 @@
 import { types } from 'node:util'
 import createDebug from 'debug'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
-import { kindOf, warnAbout } from '../../../base/user-code.js'
+import { kindOf, warnProcess } from '../../../base/user-code.js'
 import { isRaftError, type Message, RaftError, type RaftId, type RawNode, type Snapshot } from '../../core/index.js'
 import { corruptFileError } from '../../wal/index.js'
 import { decodeFrame, frameHead } from './raft-codec.js'
@@ -26,6 +26,7 @@ export class Inbox {
   readonly #node: RawNode
   readonly #head: Uint8Array
   readonly #dir: string
+  #hadWrongArguments = false
   framesReceived = 0
   /** Includes `framesOfOtherCluster` and `framesOfOtherVersion`. */
   framesDropped = 0
@@ -40,6 +41,17 @@ export class Inbox {
     this.#dir = dir
   }
 
+  /** Entries are views of their frame, and the app's transport may reuse its buffer. Wrong arguments are dropped later. */
+  copy(from: RaftId, frame: Uint8Array): Uint8Array {
+    if (typeof from === 'number' && types.isUint8Array(frame)) return Buffer.from(frame)
+    if (!this.#hadWrongArguments)
+      this.#warnOfDrop(
+        `raft.receive expected the sender's id as a number and a Uint8Array, got ${kindOf(from)} and ${kindOf(frame)}`,
+      )
+    this.#hadWrongArguments = true
+    return frame
+  }
+
   /** The messages of a frame; undefined if it is malformed, of another cluster or of another version. */
   open(from: RaftId, frame: Uint8Array): readonly Message[] | undefined {
     this.framesReceived++
@@ -47,7 +59,8 @@ export class Inbox {
       return decodeFrame(this.#head, frame)
     } catch (error) {
       this.framesDropped++
-      if (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) this.framesOfOtherCluster++
+      if (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER') && ++this.framesOfOtherCluster === 1)
+        this.#warnOfDrop(`member ${from} sent ${error.message}; give all members the same clusterId`)
       if (isSkeinError(error, 'ERR_SKEIN_WIRE_VERSION')) this.framesOfOtherVersion++
       debug('%d: dropped a frame from %d: %s', this.#id, from, messageOf(error))
       return undefined
@@ -72,7 +85,7 @@ export class Inbox {
   /**
    * Steps the messages that are correctly addressed and plausible. Snapshots arrive through `openSnapshot` instead.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT: the log has lost what this peer acknowledged, or the leader's lacks what is committed
-   * here
+   * here. ERR_SKEIN_INVALID_OPTION: the two began with different `bootstrap` lists
    */
   take(from: RaftId, messages: readonly Message[]): void {
     for (const message of messages) {
@@ -96,6 +109,10 @@ export class Inbox {
     }
   }
 
+  #warnOfDrop(reason: string): void {
+    warnProcess(`Raft member ${this.#id} drops frames: ${reason}`)
+  }
+
   /** False for a message that no peer of a healthy group could send, however delayed. */
   #isPossible({ type, term, index, commit, reject, entries }: Message): boolean {
     const { term: ours } = this.#node.basicStatus()
@@ -109,7 +126,14 @@ export class Inbox {
     throw corruptFileError(this.#dir, undefined, reason)
   }
 
-  #divergedLogError(cause: RaftError): SkeinError {
+  #divergedLogError(cause: RaftError & { readonly terms?: readonly number[] }): SkeinError {
+    // No leader has term 1. Its entries are those that `bootstrap` wrote, one for each id.
+    if (cause.terms?.includes(1)) {
+      const message =
+        `bootstrap: member ${this.#id} began with another list of members than its leader. Only the first members get bootstrap, all with the same list. ` +
+        'Start a later member without bootstrap, under a new id and with an empty directory, and add it with addLearner'
+      return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'bootstrap' }, { cause })
+    }
     const message =
       `${this.#dir}: ${cause.message}. A member was put back to an older copy, or lost its disk, and then elected a leader that lacks what was acknowledged before. ` +
       'This peer may be the last one that has it: keep a copy of this directory. To go on with what the leader has, remove the data directory and let ' +
@@ -121,16 +145,6 @@ export class Inbox {
   #isFor({ type, to, from: named }: Message, from: RaftId): boolean {
     return to === this.#id && (type === 'MsgTransferLeader' || (named === from && named !== this.#id))
   }
-}
-
-/** Entries are views of their frame, and the app's transport may reuse its buffer. Wrong arguments are left to `Inbox` to drop. */
-export function copyFrame(from: RaftId, frame: Uint8Array): Uint8Array {
-  if (typeof from === 'number' && types.isUint8Array(frame)) return Buffer.from(frame)
-  warnAbout(
-    'raft.receive',
-    `dropped a frame: expected the sender's id as a number and a Uint8Array, got ${kindOf(from)} and ${kindOf(frame)}`,
-  )
-  return frame
 }
 
 export function hasSnapshot(message: Message): message is Message & { readonly snapshot: Snapshot } {
