@@ -41,7 +41,7 @@ export interface ErrorDetail {
   ERR_SKEIN_NOT_LEADER: { readonly leader: string | undefined; readonly address?: string }
   /** The cluster has lost quorum: a majority of managers is unreachable. The write was rejected and not applied. */
   ERR_SKEIN_NO_QUORUM: { readonly voters: number; readonly reachable: number }
-  /** The write may or may not have happened; a retry with the same `requestId` is safe, within the next 32,768 commands (`skein/raft`: 10,000). */
+  /** The write may or may not have happened; a retry with the same `requestId` is safe, within the next 32,768 commands (`skein/raft`: 10,000), unless the message says that it may apply twice. */
   ERR_SKEIN_OUTCOME_UNKNOWN: { readonly requestId: string }
   /** Too many requests are in progress. Retry later, after `retryAfterMs` if it is set. */
   ERR_SKEIN_BUSY: { readonly limit: string; readonly retryAfterMs?: number }

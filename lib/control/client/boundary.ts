@@ -2,13 +2,18 @@
  * Wraps the public API so that the app and skein share no mutable data. Arguments are copied when a call is made, and results are
  * copied before the app receives them. skein's internal calls bypass these wrappers.
  */
+
 import { copyEach, copyInput, copyResult } from '../../base/copy.js'
 import { isSkeinError } from '../../base/errors.js'
 import { passWarnings, withoutRepeats } from '../../model/call-warnings.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
+import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { AnyMethod, ControlCaller } from '../../protocol/contract/control.js'
+import type { JobRun } from '../../protocol/contract/jobs.js'
+import { iterableRun } from './jobs.js'
+import { needsRetryAdvice, withRetryAdvice } from './retry-advice.js'
 
 type Api = Cluster & Replication
 type Method = (...args: unknown[]) => unknown
@@ -57,7 +62,8 @@ export function withCopiedInputs(api: Api): Api {
   return mapMembers(api, (member, name) => {
     if (unwrapped.includes(name)) return member
     const wrap = (method: unknown) => wrapMethod(method as Method, warningCodes[name])
-    return typeof member === 'function' ? wrap(member) : mapMembers(member as object, wrap)
+    if (typeof member === 'function') return wrap(member)
+    return mapMembers(member as object, (method, key) => wrap(advising(`${name}.${key}`, method as Method)))
   })
 }
 
@@ -65,6 +71,17 @@ export function withCopiedInputs(api: Api): Api {
 function mapMembers<T extends object>(object: T, map: (member: unknown, name: string) => unknown): T {
   const mapped = Object.entries(object).map(([name, member]) => [name, map(member, name)])
   return Object.assign(Object.defineProperties({}, Object.getOwnPropertyDescriptors(object)), Object.fromEntries(mapped))
+}
+
+function advising(name: string, method: Method): Method {
+  if (!needsRetryAdvice(name)) return method
+  return (...args) => {
+    const result = method(...args) as Promise<JobRun>
+    const advised = result.catch((error: unknown) => {
+      throw withRetryAdvice(name, args.findLast((each) => each !== undefined) as Call | undefined, error)
+    })
+    return Symbol.asyncIterator in result ? iterableRun(advised) : advised
+  }
 }
 
 function wrapMethod(method: Method, code: WarningCode | undefined): Method {

@@ -215,7 +215,7 @@ export class CacheBatcher {
   #timeoutError({ op: { op }, limits, isInDoubt }: PendingOp): unknown {
     const cause = this.#failure
     if (isInDoubt && op !== 'keys') {
-      const message = `cache.${op}: no leader responded within ${limits.deadlineMs} ms; the old value may still be readable, so try again`
+      const message = `cache.${op}: no leader responded within ${limits.deadlineMs} ms; the old value may still be readable, so try again. That may apply it twice, which matters only if another caller writes the key in between; to order such writers, use a lock`
       return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId: limits.requestId }, { cause })
     }
     if (cause !== undefined && retryClassOf(cause) !== 'unknown') return cause

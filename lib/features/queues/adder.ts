@@ -23,6 +23,8 @@ export interface JobAddition extends RequestWeight {
   readonly head: CallHead
   /** True if it needs a command of its own, because it has kv changes or a request id that the app chose. */
   readonly isAlone: boolean
+  /** True for one of several parts of a long list, which share their call's request id. */
+  readonly isPart: boolean
 }
 
 /** True for a new job, or else the state of the job that has its id. False if that is not known. */
@@ -41,6 +43,8 @@ interface PendingAddition extends RequestWeight {
   /** The removals of its ids that the app began earlier, and that have not settled. */
   after: readonly Promise<unknown>[]
   isAlone: boolean
+  /** It was sent under its call's request id, so the cluster recognises a retry. */
+  hasOwnId?: boolean
   state: 'unsent' | 'sent' | 'settled'
   settle(outcome: Added | { readonly error: unknown }): void
 }
@@ -121,11 +125,13 @@ export class JobAdder {
     const { caller, clock, random } = this.#deps
     const commands = commandsOf(batch)
     const entries = commands.map((parts) => {
-      const { head, keys } = (parts[0] as PendingAddition).addition
+      const first = parts[0] as PendingAddition
+      const { head, keys, isPart } = first.addition
+      first.hasOwnId = parts.length === 1 && !isPart
       const jobs = parts.flatMap(({ addition }) => addition.jobs)
       const replace = positionsToReplace(parts)
       return {
-        requestId: parts[0]?.isAlone ? head.requestId : makeId(random),
+        requestId: first.hasOwnId ? head.requestId : makeId(random),
         jobs,
         ...(keys && { keys }),
         ...(replace && { replace }),
@@ -155,9 +161,11 @@ export class JobAdder {
     return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'queues.add', timeoutMs })
   }
 
-  #outcomeUnknownError({ addition }: PendingAddition, cause?: unknown): SkeinError {
+  #outcomeUnknownError({ addition, hasOwnId }: PendingAddition, cause?: unknown): SkeinError {
     const { requestId } = addition.head
-    const message = `queue ${this.#queue}: add: no response came; it may have happened. A retry with requestId ${requestId} is safe`
+    // Otherwise the retry is recognised only by the ids of its jobs, which derive from the request id.
+    const limit = hasOwnId ? '' : ' while the queue retains the job. Later, a retry may apply it twice; so retry at once'
+    const message = `queue ${this.#queue}: add: no response came; it may have happened. A retry with requestId ${requestId} is safe${limit}`
     return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, { cause })
   }
 

@@ -107,7 +107,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     replaces: readonly boolean[],
     keys: KeyChanges | undefined,
     head: CallHead,
-    o: QueueCall | undefined,
+    o: (QueueCall & { readonly isPart?: true }) | undefined,
   ) => {
     const weight = weightOfKeys(keys)
     const bytes = jobs.reduce((sum, job) => sum + bytesOfJob(job), weight.bytes)
@@ -117,7 +117,16 @@ export function createQueue<Data = unknown, Result = unknown>(
     const isAlone = keys !== undefined || o?.requestId !== undefined
     const { onWarning } = listenerOf(o)
     // For each job, `news` has true if it was added, or else the state of the job that already has its id (false if unknown).
-    const { news, version } = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
+    const { news, version } = await adder.add({
+      jobs,
+      replaces,
+      keys,
+      head,
+      isAlone,
+      isPart: o?.isPart === true,
+      items: jobs.length + weight.items,
+      bytes,
+    })
     return jobs.map(([id], at): AddedJob<Result> => {
       const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) }]
       if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state, onWarning)
@@ -159,7 +168,7 @@ export function createQueue<Data = unknown, Result = unknown>(
         const part = jobs.slice(added.length, added.length + countFitting(weights, added.length))
         const partReplaces = replaces.slice(added.length, added.length + part.length)
         try {
-          added.push(...(await send(part, partReplaces, undefined, head, listenerOf(o))))
+          added.push(...(await send(part, partReplaces, undefined, head, { ...listenerOf(o), isPart: true })))
         } catch (error) {
           throw batchError(manyLabel, added.length, jobs.length, error)
         }

@@ -9,6 +9,9 @@ import { MessageBacklog } from '../../model/apps/topic-backlog.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 
+const retryAdvice =
+  'the message may have been delivered, so a retry may deliver it twice; put an id in it, by which subscribers skip a repeat'
+
 interface Unsent extends SentMessage {
   readonly endMs: number
   readonly sent: Deferred<void>
@@ -48,7 +51,7 @@ export class TopicSender {
     const isSettled = await settlesWithin(sent, this.#clock, deadlineMs)
     message.isAbandoned = true
     if (isSettled) return await sent
-    const text = `broadcast to ${topic}: no leader responded within ${deadlineMs} ms; the message may have been delivered`
+    const text = `broadcast to ${topic}: no leader responded within ${deadlineMs} ms; ${retryAdvice}`
     throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', text, { requestId })
   }
 
@@ -103,6 +106,6 @@ function asUpgradeError(cause: unknown): unknown {
 /** The general error calls a retry with its `requestId` safe, but every broadcast is a new message. */
 function withoutRetryAdvice(topic: string, error: unknown): unknown {
   if (!isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) return error
-  const message = `broadcast to ${topic}: no response came; the message may have been delivered, so a retry may deliver it twice`
+  const message = `broadcast to ${topic}: no response came; ${retryAdvice}`
   return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, error.detail, { cause: error.cause })
 }

@@ -16,7 +16,8 @@ export const requestIdCharsMax = 128
  * Besides the errors that it lists, a call to the cluster can reject with these common errors:
  * - ERR_SKEIN_INVALID_OPTION for a bad argument, and ERR_SKEIN_FORBIDDEN if the caller's role does not allow the call.
  * - ERR_SKEIN_NO_QUORUM, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BUSY or ERR_SKEIN_TIMEOUT if the cluster cannot serve it in time.
- * - ERR_SKEIN_OUTCOME_UNKNOWN if a write may have been applied. Retry it with the same `requestId`.
+ * - ERR_SKEIN_OUTCOME_UNKNOWN if a write may have been applied. Retry it with the same `requestId`, unless the
+ *   message says that this may apply it twice.
  * - ERR_SKEIN_ABORTED if `signal` aborts, and ERR_SKEIN_STOPPED if the peer or client has stopped.
  * - ERR_SKEIN_NOT_FOUND if the namespace does not exist, and ERR_SKEIN_BAD_ACCESS_KEY if the key is revoked or expired.
  */
