@@ -18,7 +18,6 @@ const generatorTags: ReadonlySet<unknown> = new Set([
 
 /** A rate limit for each callback name. A callback that runs for every frame or line must not flood stderr. */
 const warningLimits = new Map<string, LineLimit>()
-const warned = new Set<string>()
 
 /**
  * Calls a listener and does not wait for it. A rejection becomes a process warning.
@@ -130,12 +129,6 @@ export function warnAbout(name: string, mistake: string, error?: unknown): void 
   warningLimits.set(name, limit)
   const line = limit.pass(`${name} ${mistake}`, performance.now())
   if (line !== undefined) warnProcess(line, error)
-}
-
-/** A process warning for a mistake in how a function is called, which a call in a loop would repeat. */
-export function warnOnce(message: string): void {
-  if (!warned.has(message)) warnProcess(message)
-  warned.add(message)
 }
 
 /** Writes to stderr, where a developer would look for an uncaught exception. */

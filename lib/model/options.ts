@@ -24,7 +24,9 @@ export function rejectUnknownOptions(
       throw invalidOption(option, `${call}: signal: expected an AbortSignal; pass the controller's signal`, undefined)
     if (option === 'onWarning') checkWarningListener(value)
     if (value === undefined || known.includes(option) || ignored.includes(option)) continue
-    throw invalidOption(option, `${call}: unknown option ${option}; ${optionAdvice(option, known, ignored)}`, undefined)
+    // The options that all calls share are worth suggesting, but the read-only fields of a result are not.
+    const advice = optionAdvice(option, known, ignored.includes('signal') ? ignored : [])
+    throw invalidOption(option, `${call}: unknown option ${option}; ${advice}`, undefined)
   }
 }
 

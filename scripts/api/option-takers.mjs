@@ -7,7 +7,7 @@ import { identityOf, isExternal, isOptional, isOwnObject, isPublic, membersOf, v
 /**
  * One record for each such parameter.
  * - `name`: `createPeer` for an export, `Raft.apply` for a member, and `new RawNode` for a constructor.
- * - `position`: the parameter's index. `type`: its type as it is written.
+ * - `position`: the parameter's index. `isList`: it is a list, whose items hold the options.
  * - `options`: the names of its members. `nested`: the same for each member that holds options itself.
  */
 export function optionTakers(program) {
@@ -34,7 +34,11 @@ export function optionTakers(program) {
     if (!isPublic(signature.declaration)) return
     for (const [position, parameter] of signature.parameters.entries()) {
       const type = checker.getTypeOfSymbol(parameter)
-      const members = optionsOf(type)
+      const item = variantsOf(type)
+        .find((each) => checker.isArrayType(each))
+        ?.getNumberIndexType()
+      const isList = item !== undefined && optionsOf(type).size === 0
+      const members = optionsOf(isList ? item : type)
       for (const each of [type, ...members.values()].flatMap(variantsOf))
         for (const callback of isOwnObject(each) ? each.getCallSignatures() : [])
           for (const argument of callback.parameters) visit(checker.getTypeOfSymbol(argument), name)
@@ -43,7 +47,7 @@ export function optionTakers(program) {
       found.set(`${name} ${position}`, {
         name,
         position,
-        type: parameter.valueDeclaration.type.getText(),
+        isList,
         options: [...new Set([...(found.get(`${name} ${position}`)?.options ?? []), ...members.keys()])],
         nested: Object.fromEntries(nested.filter(([, options]) => options.length > 0)),
       })

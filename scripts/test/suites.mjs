@@ -38,6 +38,8 @@ const coveredInCi = [
   'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
+  'virtual/advised-retries', // virtual/request-ids and raft/mistakes
+  'virtual/custom-drivers', // virtual/callbacks/cases
   'virtual/callbacks/all', // virtual/callbacks/sample
   'virtual/rolling-deploys-all', // virtual/rolling-deploys
   'virtual/elections', // features/problems/failovers
@@ -173,6 +175,7 @@ const impure = [
   'raft/lease',
   'raft/lost-state',
   'raft/membership-races',
+  'raft/mistakes',
   'raft/raft',
   'raft/runner/chaos',
   'raft/runner/elections/ticker',

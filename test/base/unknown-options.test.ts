@@ -1,7 +1,7 @@
 /** Tests which unknown options warn and which are refused. cluster/misspelt-options tries every public function. */
 import t, { type Test } from 'tap'
 import { warnOfUnknownOptions } from '../../lib/base/values/unknown-options.js'
-import { checkOptionNames } from '../../lib/frontends/servers/option-names.js'
+import { checkOptionNames } from '../../lib/frontends/servers/options/names.js'
 import { MemoryStorage, Raft } from '../../lib/raft/index.js'
 
 const refusal = (option: string) => ({ code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })

@@ -4,7 +4,7 @@
  */
 import { SkeinError } from '../errors.js'
 import { nearest } from '../text/nearest.js'
-import { notifySafely, warnOnce } from '../user-code.js'
+import { notifySafely, warnProcess } from '../user-code.js'
 
 export interface UnknownOptionRules {
   /** Keys that are no typos, because programs share one object between calls, or spread a result into it. */
@@ -19,6 +19,9 @@ const synonyms: Readonly<Record<string, RegExp>> = {
   requestId: /^(req|request|idempotency)(id|key)$/,
   deadlineMs: /^timeout(ms)?$/,
 }
+
+/** The calls and options that have been warned about, so that a call in a loop cannot flood stderr. */
+const reported = new Set<string>()
 
 /**
  * Warns once of each unknown option. A key whose value is undefined counts as absent.
@@ -43,13 +46,16 @@ export function warnOfUnknownOptions<Options extends object>(
     const message = `${call}: unknown option ${option} is ignored; ${optionAdvice(option, names)}`
     const listener: unknown = names.includes('onWarning') ? Reflect.get(input, 'onWarning') : undefined
     if (typeof listener === 'function') notifySafely('onWarning', listener.bind(input), message, { code: 'option' })
-    else warnOnce(message)
+    else if (!reported.has(`${call} ${option}`)) {
+      reported.add(`${call} ${option}`)
+      warnProcess(message)
+    }
   }
 }
 
-/** Names the nearest option, if one is near, and lists those that are known. */
-export function optionAdvice(option: string, known: readonly string[], ignored: readonly string[] = []): string {
-  const meant = meantOption(option, known) ?? meantOption(option, ignored)
+/** Names the nearest option, if one is near, and lists those that are known. @param unlisted More options to suggest. */
+export function optionAdvice(option: string, known: readonly string[], unlisted: readonly string[] = []): string {
+  const meant = meantOption(option, known) ?? meantOption(option, unlisted)
   return `${meant === undefined ? '' : `did you mean ${meant}? `}known options: ${known.join(', ')}`
 }
 

@@ -66,7 +66,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
   const status = await flow.cluster.rebuild.status(flow.call)
   // Earlier releases refused an unknown option only when they opened the backup.
   const checkNames = status?.waiting ? rejectUnknownOptions : warnOfUnknownOptions<Readonly<Record<string, unknown>>>
-  checkNames(flow.name, { ...o, run: undefined }, optionNames)
+  checkNames(flow.name, { ...o, run: undefined, requestId: undefined }, optionNames)
   if (status === null) {
     const message =
       'this cluster was not restored from an off-site backup; `skein volume restore NAME --from URL` restores one volume'

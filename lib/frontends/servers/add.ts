@@ -29,7 +29,7 @@ import {
   withManagers,
 } from './fleet.js'
 import { type InspectedServer, inspectServer } from './inspect.js'
-import { checkOptionNames } from './option-names.js'
+import { checkOptionNames } from './options/names.js'
 import { isManager, planServers, type ServerWork } from './plan.js'
 import { withTargets } from './records.js'
 import { type BootstrapBackup, openBootstrapBackup, type RestoreServersOptions } from './restore.js'

@@ -11,7 +11,7 @@ import { configureServer, type InstallOptions, installSoftware, prepareInstall }
 import { isConfirmed } from './confirm.js'
 import { type ServerChange, throwIfAny } from './fleet.js'
 import { inspectServer } from './inspect.js'
-import { checkOptionNames } from './option-names.js'
+import { checkOptionNames } from './options/names.js'
 import { planServers, type ServerWork } from './plan.js'
 import { hasRoutedNetwork } from './routing.js'
 import { wireGuardPort } from './routing-plan.js'

@@ -8,7 +8,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import { connectTo, openServers, type ServerContext } from './fleet.js'
 import type { InspectedServer } from './inspect.js'
 import { installedNode, skeinIn } from './node-source.js'
-import { checkOptionNames } from './option-names.js'
+import { checkOptionNames } from './options/names.js'
 import { recordsOf } from './records.js'
 import type { SshOptions } from './ssh.js'
 

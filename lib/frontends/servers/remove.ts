@@ -29,7 +29,7 @@ import {
 } from './fleet.js'
 import type { InspectedServer, ServerInfo } from './inspect.js'
 import { removeContainers, stopPeerUnit, uninstallSkein } from './install.js'
-import { checkOptionNames } from './option-names.js'
+import { checkOptionNames } from './options/names.js'
 import { findRecord, isSameServer, recordsOf, withTargets } from './records.js'
 import { checkDrain, checkRemoval } from './remove-checks.js'
 import { type LeavingServer, removalBlockers, removalPlan, type ServerRemoval, successorsOf, warningsOf } from './remove-plan.js'

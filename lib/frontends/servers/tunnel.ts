@@ -21,7 +21,7 @@ import {
   parseJoinString,
   parseKeyString,
 } from '../../protocol/security/index.js'
-import { checkOptionNames } from './option-names.js'
+import { checkOptionNames } from './options/names.js'
 import { parseTarget, type SshOptions, serverError, sshArguments, sshFailure } from './ssh.js'
 
 /** The options of `connectThroughSsh`. The signal stops the client. */

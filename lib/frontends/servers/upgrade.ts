@@ -47,7 +47,7 @@ import {
   nodeSource,
   nodeWarnings,
 } from './node-source.js'
-import { checkOptionNames } from './option-names.js'
+import { checkOptionNames } from './options/names.js'
 import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
 import { routingBlockers, routingNeed } from './routing-plan.js'

@@ -1,5 +1,6 @@
 import { isSkeinError } from '../../base/errors.js'
 import type { Entry, Range, Storage, Write } from '../../base/storage/index.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
 
 /** Tells `testStorage` how to open your implementation. */
@@ -11,7 +12,9 @@ export interface StorageSuite {
 }
 
 /** Runs the conformance tests that every implementation of `Storage`, an ordered key-value store of bytes, must pass. */
-export async function testStorage(runner: SuiteTest | SuiteRunner, { name, open }: StorageSuite): Promise<void> {
+export async function testStorage(runner: SuiteTest | SuiteRunner, suite: StorageSuite): Promise<void> {
+  warnOfUnknownOptions('testStorage', suite, ['name', 'open'])
+  const { name, open } = suite
   const t = suiteTestOf(runner)
   const check = (title: string, body: (t: SuiteTest, storage: Storage) => Promise<void>): PromiseLike<unknown> =>
     t.test(`${name}: ${title}`, async (t) => {

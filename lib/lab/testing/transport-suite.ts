@@ -3,8 +3,10 @@
  * `binding` is its channel binding: bytes that both ends share and that differ for each connection. `evidence` classifies how a
  * connection ended or failed, such as `closed`, `reset` or `refused`.
  */
+
 import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type Connection, type ConnectionEnd, evidenceOf, type Transport } from '../../overlay/transport/index.js'
 import { bindingBytes, type Credentials, readCertificate } from '../../protocol/security/index.js'
 import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
@@ -21,7 +23,9 @@ export interface TransportSuite {
 const neverAborted = new AbortController().signal
 
 /** What every Transport must do. */
-export async function testTransport(runner: SuiteTest | SuiteRunner, { name, open }: TransportSuite): Promise<void> {
+export async function testTransport(runner: SuiteTest | SuiteRunner, suite: TransportSuite): Promise<void> {
+  warnOfUnknownOptions('testTransport', suite, ['name', 'open'])
+  const { name, open } = suite
   const t = suiteTestOf(runner)
   const check = (title: string, body: (t: SuiteTest, pair: Pair) => Promise<void>): PromiseLike<unknown> =>
     t.test(`${name}: ${title}`, async (t) => {

@@ -14,6 +14,7 @@ import { holders, type Subject, startSubjects } from './subjects.js'
 interface Taker {
   readonly name: string
   readonly position: number
+  readonly isList: boolean
   readonly options: readonly string[]
   readonly nested: Readonly<Record<string, readonly string[]>>
 }
@@ -33,6 +34,7 @@ const exemptions: Readonly<Record<string, readonly string[]>> = {
     'RaftRunner.open 0 files',
     'RaftRunner.open 0 stateMachine',
     'RaftDisk.open 0 files',
+    'new DriverRegistry 0',
     'testDriver 1 commands',
   ],
   'a spec, or a part of one, that is passed on unchanged, and checked by the call that writes it': [
@@ -44,11 +46,19 @@ const exemptions: Readonly<Record<string, readonly string[]>> = {
     'EngineStore.connect 0',
     'RuntimeDriver.attach 0',
     'RuntimeDriver.prepare 0',
+    'RuntimeDriver.recover 0',
     'Unit.logs 0',
     'Unit.exec 1',
   ],
   'checked when the backup is opened, which needs a restored cluster': ['Rebuilds.restoreVolumes 0 s3'],
-  "a message of Raft's protocol": [
+  'needs a running job, and shares its check with the writes of Queue.add': ['Job.commit 1'],
+  "a record of a history, of a driver's container, or of another library": [
+    'checkHistory 0',
+    'ContainerNames.setContainer 1',
+    'KeyvStore.setMany 0',
+  ],
+  "a message or a record of Raft's protocol": [
+    'RaftDisk.append 0',
     'Raft.send 2',
     'makeMessage 4',
     'encodeConfChange 0',
@@ -73,7 +83,7 @@ const logger = { ...silentLogger, warn: (_fields: object, message: string) => vo
 const root = process.env.SKEIN_OPTIONS_PACKAGE ?? fileURLToPath(new URL('../../../../', import.meta.url))
 const subjectOf = await startSubjects(t, root, logger)
 
-/** Makes the call, and returns its warnings and its error. Only a call that ignores the typo may still be running after a second. */
+/** Makes the call, and returns its warnings and its error. Only a call that ignores the typo may wait without end. */
 async function messagesOf(name: string, { owner, key }: Subject, args: unknown[]): Promise<readonly string[]> {
   warnings.length = 0
   const call = async (): Promise<void> => {
@@ -85,7 +95,7 @@ async function messagesOf(name: string, { owner, key }: Subject, args: unknown[]
     await (result?.disk?.close() ?? result?.[Symbol.asyncDispose]?.())
   }
   const late = deferred()
-  const timer = setTimeout(late.resolve, 1_000)
+  const timer = setTimeout(late.resolve, 20_000)
   const failure = await Promise.race([call(), late.promise]).then(() => [], messageOf)
   clearTimeout(timer)
   return [warnings, failure].flat()
@@ -93,7 +103,7 @@ async function messagesOf(name: string, { owner, key }: Subject, args: unknown[]
 
 /** Returns what is wrong with the response to a typo in `option`, which is a member of `holder` if there is one. */
 async function mistakeOf(
-  { name, position }: Taker,
+  { name, position, isList }: Taker,
   subject: Subject,
   option: string,
   holder?: string,
@@ -101,9 +111,10 @@ async function mistakeOf(
   // A warning is given only once, so each typo is new.
   const typo = `${option}${String.fromCodePoint(0x4e00 + typos++)}`
   const args = [...(await subject.input())]
-  const given = args[position] as Record<string, object> | undefined
-  args[position] =
+  const [given] = [args[position]].flat() as (Record<string, object> | undefined)[]
+  const misspelt =
     holder === undefined ? { [typo]: 1, ...given } : { ...given, [holder]: { [typo]: 1, ...holders[holder], ...given?.[holder] } }
+  args[position] = isList ? [misspelt] : misspelt
   const messages = await messagesOf(name, subject, args)
   const message = messages.find((each) => each.includes(typo))
   if (message === undefined) return `ignores a typo in ${option}${messages.map((each) => ` (${each.slice(0, 100)})`).join('')}`

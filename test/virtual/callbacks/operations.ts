@@ -164,7 +164,7 @@ export const operationRows: readonly Row[] = [
     },
   },
   {
-    covers: ['loadEnvFile.read'],
+    covers: ['loadEnvFile(options).read'],
     named: /the option read/,
     outcomes: needsResult,
     run: async ({ faulty }) =>

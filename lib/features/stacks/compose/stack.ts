@@ -2,7 +2,9 @@
  * The top level of the Compose file parser. Turns the texts of a stack's files into service specs, builds, secrets, configs and
  * networks, and collects errors and warnings. It performs no I/O.
  */
+
 import { homeIn } from '../../../base/paths.js'
+import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
@@ -81,13 +83,15 @@ export interface ParsedStack {
  */
 export function parseStack(
   text: string,
-  { stack, dir, env }: ServiceContext,
+  context: ServiceContext,
 ): Omit<
   ParsedStack,
   'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'externalRouting' | 'leftOut' | 'lines' | 'diagnostics'
 > & {
   readonly findings: Omit<Diagnostics, 'budget'>
 } {
+  warnOfUnknownOptions('parseStack', context, ['stack', 'dir', 'env'])
+  const { stack, dir, env } = context
   const contents = new ReferencedFiles()
   const { services, builds, secrets, configs, networks, diagnostics } = readStack([{ file: '', text }], {
     dialect: 'swarm',

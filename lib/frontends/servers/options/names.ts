@@ -1,7 +1,7 @@
 /** Checks the names of the options that the public functions of `skein/servers` receive. */
 
-import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
-import { rejectUnknownOptions } from '../../model/options.js'
+import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
+import { rejectUnknownOptions } from '../../../model/options.js'
 
 const ssh = ['sshConfig', 'mayPrompt', 'signal']
 const change = [...ssh, 'confirm', 'onProgress', 'onContext', 'onWarning']
