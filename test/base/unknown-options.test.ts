@@ -39,7 +39,7 @@ t.test("the call's onWarning takes the warning", async (t) => {
 })
 
 t.test('a near miss that would lose data is refused', async (t) => {
-  for (const option of ['dataDir', 'data_dir', 'directory', 'path', 'storageDir', 'Dir', 'dri', 'dirr'])
+  for (const option of ['dataDir', 'data_dir', 'directory', 'dbPath', 'storageDir', 'Dir', 'dri', 'dirr'])
     await t.rejects(openRaft(t, { [option]: 'data' }), refusal(option), option)
   t.throws(() => new MemoryStorage({ hardstate: {} } as object), refusal('hardstate'))
   t.throws(() => checkOptionNames('removeServers', { purge: true, confrim: () => false }), refusal('confrim'))
@@ -58,4 +58,33 @@ t.test('a key that is no near miss, or stands beside the right option, only warn
   await t.rejects(raft.apply(Uint8Array.of(1), { requestId: 'a', requestID: 'a' } as object), { code: 'ERR_SKEIN_NOT_LEADER' })
   t.match(warnings, [/^Raft.open: .* certDir/, /did you mean tickMs/, /^Raft.apply: .* requestID/])
   t.equal(warnings.length, 3)
+})
+
+t.test('a word that has a meaning of its own is not refused as a near miss', async (t) => {
+  const warnings = captureWarnings(t)
+  const raft = await openRaft(t, { location: 'eu', path: '/raft' })
+  raft.start()
+  const context: object = { request: {}, requester: 'ann', requestIp: '127.0.0.1' }
+  await t.rejects(raft.apply(Uint8Array.of(1), context), { code: 'ERR_SKEIN_NOT_LEADER' })
+  checkOptionNames('removeServers', { purge: true, confirmed: true })
+  t.match(warnings, [
+    /location .* did you mean dir/,
+    /path .* did you mean dir/,
+    /request /,
+    /requester/,
+    /requestIp/,
+    /confirmed/,
+  ])
+})
+
+t.test('an option that has been reported is not looked up again', async (t) => {
+  captureWarnings(t)
+  const known = ['limit']
+  const searches = t.capture(known, 'map', known.map)
+  const call = () =>
+    warnOfUnknownOptions<Record<string, unknown>>('loop', { trace: 1 }, known, { harm: { limit: 'all is read' } })
+  call()
+  t.not(searches().length, 0)
+  call()
+  t.same(searches(), [])
 })

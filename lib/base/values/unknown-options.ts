@@ -15,10 +15,13 @@ export interface UnknownOptionRules {
 
 /** Names that other libraries use for an option, in lower case and without separators. */
 const synonyms: Readonly<Record<string, RegExp>> = {
-  dir: /^(data|raft|storage|store|state|wal|db)?(dir|directory|folder|path|location)$/,
+  dir: /^((data|raft|storage|store|state|wal|db)(dir|directory|folder|path|location)|directory|folder)$/,
   requestId: /^(req|request|idempotency)(id|key)$/,
   deadlineMs: /^timeout(ms)?$/,
 }
+
+/** Words that may stand for `dir`, but often mean something else. They get advice, and are never refused. */
+const wordsForDir = ['path', 'location']
 
 /** The calls and options that have been warned about, so that a call in a loop cannot flood stderr. */
 const reported = new Set<string>()
@@ -38,17 +41,18 @@ export function warnOfUnknownOptions<Options extends object>(
   const names: readonly string[] = known
   for (const option of Object.keys(input)) {
     if (names.includes(option) || ignored.includes(option) || Reflect.get(input, option) === undefined) continue
-    const meant = meantOption(option, names)
-    if (meant !== undefined && harm[meant] !== undefined && Reflect.get(input, meant) === undefined) {
-      const message = `${call}: unknown option ${option}; did you mean ${meant}? Without it, ${harm[meant]}`
+    const missing = Object.keys(harm).find((name) => Reflect.get(input, name) === undefined && isSurelyMeant(option, name))
+    if (missing !== undefined) {
+      const message = `${call}: unknown option ${option}; did you mean ${missing}? Without it, ${harm[missing]}`
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option })
     }
-    const message = `${call}: unknown option ${option} is ignored; ${optionAdvice(option, names)}`
+    // Finding the nearest option is slow, so the message is made only if somebody receives it.
+    const message = () => `${call}: unknown option ${option} is ignored; ${optionAdvice(option, names)}`
     const listener: unknown = names.includes('onWarning') ? Reflect.get(input, 'onWarning') : undefined
-    if (typeof listener === 'function') notifySafely('onWarning', listener.bind(input), message, { code: 'option' })
+    if (typeof listener === 'function') notifySafely('onWarning', listener.bind(input), message(), { code: 'option' })
     else if (!reported.has(`${call} ${option}`)) {
       reported.add(`${call} ${option}`)
-      warnProcess(message)
+      warnProcess(message())
     }
   }
 }
@@ -60,10 +64,20 @@ export function optionAdvice(option: string, known: readonly string[], unlisted:
 }
 
 function meantOption(option: string, known: readonly string[]): string | undefined {
-  const letters = option.toLowerCase().replace(/[-_]/g, '')
-  const sorted = (text: string): string => [...text].sort().join('')
   return (
     nearest(option, known) ??
-    known.find((name) => synonyms[name]?.test(letters) || sorted(name.toLowerCase()) === sorted(letters))
+    known.find((name) => isSurelyMeant(option, name) || (name === 'dir' && wordsForDir.includes(option)))
   )
+}
+
+/**
+ * True for a synonym, and for the name in another case, with swapped letters, or with one letter more or less. A word that is only
+ * similar, as `request` and `requestIp` are to `requestId`, may be the program's own.
+ */
+function isSurelyMeant(option: string, name: string): boolean {
+  const [given, wanted] = [option.toLowerCase().replace(/[-_]/g, ''), name.toLowerCase()]
+  if (synonyms[name]?.test(given)) return true
+  if (given.length === wanted.length) return [...given].sort().join('') === [...wanted].sort().join('')
+  const [short, long] = given.length < wanted.length ? [given, wanted] : [wanted, given]
+  return long.length === short.length + 1 && [...long].some((_, at) => long.slice(0, at) + long.slice(at + 1) === short)
 }
