@@ -11,7 +11,7 @@ import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/mac
 import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 import { kindOf, rejectAsync, rejectGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
-import { MachineUse, type MachineUser } from './machine-use.js'
+import { claimForCommand, claimMachine, type MachineUser } from './machine-use.js'
 import { captureSnapshot, type EntryPosition, type RaftTransport } from './runner/index.js'
 import type { CommandMachine, StateMachine } from './typed-machine.js'
 
@@ -23,7 +23,6 @@ interface Member extends MachineUser {
 }
 
 export class AppCode<C, R> implements CommandMachine<R> {
-  readonly use: MachineUse
   readonly #machine: StateMachine<C, R, AnySnapshot>
   readonly #member: Member
   /** The exception that has stopped this member. */
@@ -36,7 +35,6 @@ export class AppCode<C, R> implements CommandMachine<R> {
     requireMachine(machine)
     this.#machine = machine
     this.#member = member
-    this.use = new MachineUse(machine, member)
   }
 
   /**
@@ -57,8 +55,8 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   apply(bytes: Uint8Array, at: EntryPosition): R {
-    this.use.rejectForeignState()
-    this.use.claim()
+    const warning = claimForCommand(this.#machine, this.#member)
+    if (warning !== undefined) this.#warn(warning)
     const command = this.orStop('codec.decode', () => checkDecoded(this.#machine.codec.decode(bytes)))
     return this.orStop('stateMachine.apply', () => this.#machine.apply(command, at))
   }
@@ -70,7 +68,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   async restore(chunks: AsyncGenerator<Uint8Array>): Promise<void> {
-    this.use.claim()
+    claimMachine(this.#machine, this.#member)
     const [name, abandoned] = ['stateMachine.restore', deferred()]
     this.#abandonRestore = () => {
       this.#warn(`${name} has not finished, and stop() no longer waits for it`)

@@ -1,12 +1,8 @@
 /**
- * Detects a state machine that would get a group's commands twice, because two members share it, or because it is opened again
- * with the state that the log is about to rebuild. That does no harm if it has no state, or if the app has emptied it, so its
- * snapshot is compared with the one that it gave when it was first opened.
+ * Detects a state machine that gets a group's commands twice, because two members share it, or because it is opened again with the
+ * state that the log is about to rebuild. That does no harm if the app has emptied it, or if its commands are idempotent. Neither
+ * can be seen from outside, so it gets a warning and is not refused.
  */
-import { createHash } from 'node:crypto'
-import { types } from 'node:util'
-import { SkeinError } from '../base/errors.js'
-import { dismissPromise } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
 
 export interface MachineUser {
@@ -15,57 +11,23 @@ export interface MachineUser {
   readonly dir?: string | undefined
 }
 
-interface Machine {
-  snapshot(): unknown
+/** The member whose commands or snapshot each machine has received last. */
+const writers = new WeakMap<object, MachineUser>()
+const reported = new WeakSet<object>()
+
+/** Notes that the machine's state is now this member's. */
+export function claimMachine(machine: object, member: MachineUser): void {
+  writers.set(machine, member)
 }
 
-interface Use {
-  readonly emptyDigest: string | undefined
-  /** The member whose commands or snapshot the machine has received last. */
-  writer?: MachineUser
-}
-
-const uses = new WeakMap<Machine, Use>()
-
-/** One member's use of a state machine. */
-export class MachineUse {
-  readonly #machine: Machine
-  readonly #member: MachineUser
-  readonly #use: Use
-
-  constructor(machine: Machine, member: MachineUser) {
-    this.#machine = machine
-    this.#member = member
-    this.#use = uses.get(machine) ?? { emptyDigest: digestOf(machine) }
-    uses.set(machine, this.#use)
-  }
-
-  /** Notes that the machine's state is now this member's. */
-  claim(): void {
-    this.#use.writer = this.#member
-  }
-
-  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if the machine has state from this member's earlier start, or another member */
-  rejectForeignState(): void {
-    const { writer, emptyDigest } = this.#use
-    const { id, clusterId, dir } = this.#member
-    if (writer === undefined || writer === this.#member || writer.clusterId !== clusterId) return
-    const isSameLog = writer.id !== id || (dir !== undefined && writer.dir === dir)
-    if (!isSameLog || digestOf(this.#machine) === emptyDigest) return
-    const message = `stateMachine: this object holds the state of member ${writer.id}, so commands would be applied to it twice; make a new one for each Raft.open`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'stateMachine' })
-  }
-}
-
-/** Undefined if the snapshot cannot be read at once. */
-function digestOf(machine: Machine): string | undefined {
-  if (types.isAsyncFunction(machine.snapshot)) return undefined
-  try {
-    const [chunks, hash] = [machine.snapshot(), createHash('sha256')]
-    if (dismissPromise(chunks)) return undefined
-    for (const chunk of chunks as Iterable<Uint8Array>) hash.update(chunk)
-    return hash.digest('hex')
-  } catch {
-    return undefined // reported when the member takes a snapshot
-  }
+/** Claims the machine for a command. Returns a warning, once for each machine, if it may have received that command before. */
+export function claimForCommand(machine: object, member: MachineUser): string | undefined {
+  const writer = writers.get(machine)
+  if (writer === member) return undefined
+  claimMachine(machine, member)
+  if (writer?.clusterId !== member.clusterId || reported.has(machine)) return undefined
+  // A member that starts again in memory, or in another directory, has a new log.
+  if (writer.id === member.id && (member.dir === undefined || writer.dir !== member.dir)) return undefined
+  reported.add(machine)
+  return `stateMachine: member ${writer.id} has used this object before. Unless you have emptied it since, commands are applied to it twice; make a new one for each Raft.open`
 }

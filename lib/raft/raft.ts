@@ -144,12 +144,6 @@ export class Raft<C, R> implements AsyncDisposable {
       random,
     }
     const runner = await RaftRunner.openResolved(resolveRunnerOptions(runnerOptions, 'Raft.open', ['autopilot']))
-    try {
-      app.use.rejectForeignState()
-    } catch (error) {
-      await runner.stop()
-      throw error
-    }
     return new Raft(runner, machine, app, options, clock)
   }
 
