@@ -138,6 +138,7 @@ export class Raft<C, R> implements AsyncDisposable {
       ...options,
       stateMachine: machine,
       deduplicates: true,
+      marksNewMembers: true,
       transport: app.transport(options.transport),
       bootstrap: bootstrap === undefined ? undefined : firstVoters(id, bootstrap),
       clock,
@@ -370,7 +371,9 @@ export class Raft<C, R> implements AsyncDisposable {
     const { conf, progress } = this.#runner.status()
     if (action === 'remove' && this.#removedIds.has(id)) return conf
     const change = planMember(action, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
-    return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, wait)
+    if (change === undefined) return conf
+    // See `marksNewMembers`.
+    return await this.#runner.changeConf({ v1: !membersOf(conf).has(id), changes: [change] }, wait)
   }
 
   /** No leader responds to a removed member, so its read would wait for the deadline, and then blame the quorum. */

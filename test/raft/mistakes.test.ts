@@ -76,6 +76,28 @@ t.test('a later member that was given bootstrap is told to leave it out', async 
   t.match(warnings, [/^Raft member 4: stopped: .*bootstrap/])
 })
 
+t.test('a later member stops if its bootstrap list has the length of the real one', async (t) => {
+  const { group } = setUp(t)
+  const leader = await group.found(1, 2, 3)
+  const { raft } = await group.start(4, { bootstrap: [1, 2, 4] })
+  await leader.raft.addLearner(4)
+  await group.until(() => leader.raft.status().progress.get(4)?.state === 'StateReplicate')
+  await t.rejects(async () => raft.barrier(), 'it would count majorities without member 3')
+  await raft.stop()
+  t.match(await raft.ended, { code: 'ERR_SKEIN_INVALID_OPTION', message: /without bootstrap/, detail: { option: 'bootstrap' } })
+})
+
+t.test('a member that has bootstrapped a group of its own warns when another leader adds it', async (t) => {
+  const { group, warnings } = setUp(t)
+  const leader = await group.found(1)
+  const { raft } = await group.start(2, { bootstrap: [2] })
+  await group.until(() => raft.status().role === 'leader')
+  await leader.raft.addLearner(2)
+  await group.until(() => raft.metrics().framesReceived > 2)
+  t.match(warnings, [/^Raft member 2: member 1 also leads term 2.*bootstrap/])
+  t.equal(warnings.length, 1)
+})
+
 t.test('frames of another cluster, or with an id as a text, warn once', async (t) => {
   const { group, warnings } = setUp(t)
   const { raft } = await group.start(1, { bootstrap: [1, 2], electionTicks: 10_000 })

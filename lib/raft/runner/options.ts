@@ -29,6 +29,11 @@ export interface RaftRunnerOptions {
   readonly entriesOf?: ((commands: Uint8Array[]) => Uint8Array[]) | undefined
   /** The state machine applies a command with a request id only once, so errors may advise a retry. @internal */
   readonly deduplicates?: boolean | undefined
+  /**
+   * A change that adds a member uses the `v1` format, which every release reads. A member that already counts itself as a voter
+   * then knows that its `bootstrap` list was wrong, and does not take the change for its demotion. @internal
+   */
+  readonly marksNewMembers?: boolean | undefined
   /** Carries frames and snapshots to the other peers. */
   readonly transport: RaftTransport
   /** The source of time and timers. */
@@ -105,6 +110,7 @@ export function resolveRunnerOptions(
     electionTicks: 10,
     restsWhenIdle: false,
     deduplicates: false,
+    marksNewMembers: false,
     onSnapshotFailed: (reason: string, to?: RaftId) => {
       const what = to === undefined ? 'failed, so the log keeps growing' : `cannot be sent to member ${to}, which stays behind`
       process.emitWarning(`a Raft snapshot ${what}: ${reason}`, 'SkeinWarning')
@@ -124,7 +130,7 @@ export function resolveRunnerOptions(
     files: options.dir === undefined ? new MemoryFiles() : nodeFiles,
     bootstrap: undefined,
   }
-  const internal = ['entriesOf', 'restsWhenIdle', 'deduplicates']
+  const internal = ['entriesOf', 'restsWhenIdle', 'deduplicates', 'marksNewMembers']
   const known = ['id', 'clusterId', 'dir', 'stateMachine', 'transport', 'clock', 'random', ...own, ...Object.keys(defaults)]
   warnOfUnknownOptions(call, options, known.filter((name) => !internal.includes(name)) as (keyof RaftRunnerOptions)[], {
     ignored: internal,
@@ -144,7 +150,7 @@ export function resolveRunnerOptions(
   checkInteger(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
   checkInteger(resolved, 'maxPendingReads', 1, 1e7)
   checkInteger(resolved, 'segmentBytes', 1, 2 ** 40)
-  for (const flag of ['leaseReads', 'restsWhenIdle', 'deduplicates'] as const)
+  for (const flag of ['leaseReads', 'restsWhenIdle', 'deduplicates', 'marksNewMembers'] as const)
     if (typeof resolved[flag] !== 'boolean') throw unexpectedOption(flag, resolved[flag], 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
     throw unexpectedOption('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')

@@ -26,7 +26,7 @@ import {
 import type { RaftDisk, WalContents } from '../wal/index.js'
 import { CycleScheduler } from './cycle-scheduler.js'
 import { Appender } from './disk/appender.js'
-import { loadStorage } from './disk/bootstrap.js'
+import { loadStorage, rejectSecondAddition } from './disk/bootstrap.js'
 import { StuckDisk } from './disk/stuck-disk.js'
 import { EarlyElection } from './elections/early-elections.js'
 import { IdlePace } from './elections/idle-pace.js'
@@ -362,7 +362,9 @@ export class RaftLoop {
   #applyConfChange(entry: Entry): ConfState {
     let conf: ConfState
     try {
-      conf = this.node.applyConfChange(decodeConfChange(entry), entry.index)
+      const change = decodeConfChange(entry)
+      if (this.options.marksNewMembers) rejectSecondAddition(this.options.id, change, this.applier.conf)
+      conf = this.node.applyConfChange(change, entry.index)
     } catch (error) {
       // Every peer rejects the same illegal change, so all configurations stay equal.
       if (!(error instanceof RaftError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error

@@ -10,6 +10,7 @@ import type { AnySnapshot } from '../../../base/machines/snapshot-chunks.js'
 import { setImmediate } from '../../../base/timers.js'
 import { notifyListener } from '../../../base/user-code.js'
 import {
+  type ConfChange,
   type ConfState,
   type Entry,
   encodeConfChange,
@@ -43,6 +44,18 @@ export function bootstrapBatch({
     index: i + 1,
   }))
   return { entries, hardState: { term: 1, vote: 0, commit: entries.length } }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if a change adds this member as a new one, and it is a voter by its own `bootstrap` */
+export function rejectSecondAddition(id: RaftId, { v1, changes: [change] }: ConfChange, { voters }: ConfState): void {
+  if (v1 && change?.nodeId === id && change.type !== 'r' && voters.includes(id)) throw otherBootstrapError(id)
+}
+
+export function otherBootstrapError(id: RaftId, options?: ErrorOptions): SkeinError {
+  const message =
+    `bootstrap: member ${id} began with another list of members than its leader. Only the first members get bootstrap, all with the same list. ` +
+    'Start a later member without bootstrap, under a new id and with an empty directory, and add it with addLearner'
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'bootstrap' }, options)
 }
 
 /** Writes the first entries of a new log. After a crash before the write, the log is still empty and is bootstrapped again. */

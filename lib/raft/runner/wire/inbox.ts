@@ -4,6 +4,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { kindOf, warnProcess } from '../../../base/user-code.js'
 import { isRaftError, type Message, RaftError, type RaftId, type RawNode, type Snapshot } from '../../core/index.js'
 import { corruptFileError } from '../../wal/index.js'
+import { otherBootstrapError } from '../disk/bootstrap.js'
 import { decodeFrame, frameHead } from './raft-codec.js'
 
 const debug = createDebug('skein:raft')
@@ -27,6 +28,7 @@ export class Inbox {
   readonly #head: Uint8Array
   readonly #dir: string
   #hadWrongArguments = false
+  #hadRival = false
   framesReceived = 0
   /** Includes `framesOfOtherCluster` and `framesOfOtherVersion`. */
   framesDropped = 0
@@ -113,9 +115,20 @@ export class Inbox {
     warnProcess(`Raft member ${this.#id} drops frames: ${reason}`)
   }
 
+  /** Either of the two may be the one that the app relies on, so neither stops. */
+  #warnOfRival(rival: RaftId, term: number): void {
+    if (this.#hadRival) return
+    this.#hadRival = true
+    warnProcess(
+      `Raft member ${this.#id}: member ${rival} also leads term ${term}, so they are two groups with different data. ` +
+        'Only the first members get bootstrap, all with the same list',
+    )
+  }
+
   /** False for a message that no peer of a healthy group could send, however delayed. */
-  #isPossible({ type, term, index, commit, reject, entries }: Message): boolean {
-    const { term: ours } = this.#node.basicStatus()
+  #isPossible({ type, from, term, index, commit, reject, entries }: Message): boolean {
+    const { term: ours, lead } = this.#node.basicStatus()
+    if (lead === this.#id && term === ours && (type === 'MsgApp' || type === 'MsgHeartbeat')) this.#warnOfRival(from, term)
     if (term > ours + leapMax || (type === 'MsgProp' && entries.length === 0)) return false
     const last = this.#node.lastIndex()
     // A follower cannot acknowledge entries beyond the end of our log.
@@ -128,12 +141,7 @@ export class Inbox {
 
   #divergedLogError(cause: RaftError & { readonly terms?: readonly number[] }): SkeinError {
     // No leader has term 1. Its entries are those that `bootstrap` wrote, one for each id.
-    if (cause.terms?.includes(1)) {
-      const message =
-        `bootstrap: member ${this.#id} began with another list of members than its leader. Only the first members get bootstrap, all with the same list. ` +
-        'Start a later member without bootstrap, under a new id and with an empty directory, and add it with addLearner'
-      return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'bootstrap' }, { cause })
-    }
+    if (cause.terms?.includes(1)) return otherBootstrapError(this.#id, { cause })
     const message =
       `${this.#dir}: ${cause.message}. A member was put back to an older copy, or lost its disk, and then elected a leader that lacks what was acknowledged before. ` +
       'This peer may be the last one that has it: keep a copy of this directory. To go on with what the leader has, remove the data directory and let ' +
