@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf, SkeinError } from '../../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { mkdir, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
 import { needsWsl } from '../../../base/windows.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
@@ -95,6 +95,8 @@ export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver
 interface ProcessRecord {
   readonly pid: number
   readonly startedAt: string | undefined
+  /** The peer's process: see `ownerHere`. Records of earlier releases have none. */
+  readonly owner: string | undefined
 }
 
 /** The environment variables that point to a task's secrets and configs. */
@@ -254,6 +256,7 @@ class ProcessDriver {
       const taskDirs = (await readdir(dir)).filter((name) => name.startsWith(unitPrefix)).map((name) => join(dir, name))
       const dirId = await dirIdOf(dir)
       const [mark = '', markedDirId, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
+      if (markedDirId === dirId) for (const unit of taskDirs) await rejectLiveTask(dir, unit, owner)
       // In a copy of a running peer's directory, the records refer to that peer's live tasks.
       const belongsToLivePeer = markedDirId !== dirId && mayRun(owner)
       if (mark !== '' && !belongsToLivePeer) {
@@ -270,6 +273,7 @@ class ProcessDriver {
       await rm(join(dir, markFile), { force: true })
       await writeFile(join(dir, markFile), [this.#mark, dirId, ownerHere()].join('\n'), { mode: 0o600 })
     } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) throw error
       throw new SkeinError(
         'ERR_SKEIN_DIR_UNUSABLE',
         `process driver: cannot use ${dir}: ${messageOf(error)}`,
@@ -326,13 +330,24 @@ function mayRun(owner: string): boolean {
  * on a hung disk, and so defeat self-fencing.
  */
 async function recordProcess(dir: string, pid: number): Promise<void> {
-  const record: ProcessRecord = { pid, startedAt: startTimeOf(pid) }
+  const record: ProcessRecord = { pid, startedAt: startTimeOf(pid), owner: ownerHere() }
   try {
     await mkdir(dir, { recursive: true, mode: privateMode })
     await writeFile(join(dir, recordFile), JSON.stringify(record), { mode: 0o600 })
   } catch {
     // A full disk must not keep a task from running.
   }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE if the task and its peer both run, because it would be killed as a leftover */
+async function rejectLiveTask(dir: string, unitDir: string, markedOwner: string): Promise<void> {
+  const record = parseRecord(await readText(join(unitDir, recordFile)))
+  if (record === undefined || startTimeOf(record.pid) !== record.startedAt || !isRunning(record.pid)) return
+  const owner = record.owner ?? markedOwner
+  const [pid, , pidNamespace] = owner.split(' ')
+  if (pidNamespace !== ownPidNamespace() || !mayRun(owner)) return
+  const message = `process driver: ${dir} is in use by the tasks of another peer (pid ${pid}); give each processDriver its own dir`
+  throw new SkeinError('ERR_SKEIN_DIR_IN_USE', message, { dir })
 }
 
 async function killRecorded(unitDir: string): Promise<void> {
@@ -379,7 +394,7 @@ function parseRecord(text: string | undefined): ProcessRecord | undefined {
     if (typeof value !== 'object' || value === null || !('pid' in value) || !('startedAt' in value)) return undefined
     const { pid, startedAt } = value
     if (!Number.isSafeInteger(pid) || (pid as number) <= 1 || typeof startedAt !== 'string') return undefined
-    return { pid: pid as number, startedAt }
+    return { pid: pid as number, startedAt, owner: 'owner' in value ? String(value.owner) : undefined }
   } catch {
     return undefined
   }

@@ -3,7 +3,7 @@
  * suite that every driver must pass, and a unit is a driver's handle for one task. The file `guard` holds the id by which the
  * next start finds leftover processes.
  */
-import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type DriverCommands, testDriver } from '../../../../lib/lab/testing/driver-suite.js'
@@ -215,8 +215,10 @@ t.test('the next start on the same directory kills the processes that a killed p
   const { unit } = await startTask(t, { command: ['sh', '-c', 'sleep 1000 & echo $!; wait'] }, processDriver({ dir }))
   const grandchild = Number((await waitForLine(unit, '')).text)
   const leader = pidOf(unit)
-  t.ok(existsSync(join(dir, 'task-web.3.1/process.json')))
-  // A second driver on the same directory simulates a restarted peer.
+  // A record whose owner has another start time, and a second driver on the same directory, simulate a restarted peer.
+  const file = join(dir, 'task-web.3.1/process.json')
+  const record = JSON.parse(readFileSync(file, 'utf8')) as { owner: string }
+  writeFileSync(file, JSON.stringify({ ...record, owner: record.owner.replace(/ \d+ /, ' 1 ') }))
   const next = processDriver({ dir })
   t.equal((await next.recover?.([]))?.size, 0)
   await unit.wait()

@@ -1,4 +1,4 @@
-/** Tests a process driver that is used after its `close`, or after its files were deleted. */
+/** Tests a process driver that is used after its `close`, after its files were deleted, or on another driver's directory. */
 import { existsSync, rmSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import type { RuntimeDriver } from '../../../../lib/runtime/drivers/driver.js'
@@ -34,4 +34,18 @@ t.test("a task can open /dev/stdout after a logout has deleted the driver's dire
   const { text: mark } = await startTask(t, driver, 'web.1')
   rmSync(`${sharedMemory}/skein-${mark}`, { recursive: true })
   t.equal((await startTask(t, driver, 'web.2')).text, mark)
+})
+
+t.test('a directory is refused while the tasks of another driver run in it', needsTmpfs, async (t) => {
+  const dir = t.testdir()
+  const [first, second] = [processDriver({ dir }), processDriver({ dir })]
+  t.teardown(() => Promise.all([first.close?.(), second.close?.()]))
+  await first.recover?.([])
+  await second.recover?.([])
+  const { unit } = await startTask(t, first, 'web.1')
+  await second.close?.()
+  await t.rejects(async () => second.recover?.([]), { code: 'ERR_SKEIN_DIR_IN_USE', message: /own dir/, detail: { dir } })
+  await unit.stop(5_000)
+  t.equal((await unit.wait()).code, 143, 'the task was not killed')
+  await t.resolves(async () => second.recover?.([]))
 })
