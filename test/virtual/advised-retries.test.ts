@@ -39,6 +39,7 @@ let lostAt: number | undefined
 
 function losingResponses(caller: ControlCaller): ControlCaller {
   return {
+    ...(caller.stopping && { stopping: caller.stopping }),
     stream: (...args) => caller.stream(...args),
     async call(method, params, head) {
       const result = caller.call(method, params, head)
