@@ -80,7 +80,7 @@ t.test('a word that has a meaning of its own is not refused as a near miss', asy
 t.test('an option that has been reported is not looked up again', async (t) => {
   captureWarnings(t)
   const known = ['limit']
-  const searches = t.capture(known, 'map', known.map)
+  const searches = t.capture(known as { map: typeof known.map }, 'map', known.map)
   const call = () =>
     warnOfUnknownOptions<Record<string, unknown>>('loop', { trace: 1 }, known, { harm: { limit: 'all is read' } })
   call()
