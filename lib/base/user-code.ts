@@ -133,7 +133,9 @@ export function warnAbout(name: string, mistake: string, error?: unknown): void 
 
 /** Writes to stderr, where a developer would look for an uncaught exception. */
 export function warnProcess(message: string, error?: unknown): void {
-  process.emitWarning(message, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
+  // `skein/raft/core` also runs in browsers.
+  if (globalThis.process?.emitWarning === undefined) console.warn(message)
+  else process.emitWarning(message, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
 }
 
 /** Unlike `util.types`, the tag also identifies a bound function. */

@@ -2,6 +2,7 @@
  * Wraps the state machine, transport and listeners that an app passes to the public `Raft` class. It validates their results, and
  * records the exception that stops the member. `Raft` has no logger, so mistakes in the app's code become process warnings.
  */
+
 import { types } from 'node:util'
 import { deferred } from '../base/async/deferred.js'
 import type { Clock } from '../base/clock.js'
@@ -10,15 +11,14 @@ import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/mac
 import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 import { kindOf, rejectAsync, rejectGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
+import { claimForCommand, claimMachine, type MachineUser } from './machine-use.js'
 import { captureSnapshot, type EntryPosition, type RaftTransport } from './runner/index.js'
 import type { CommandMachine, StateMachine } from './typed-machine.js'
 
 /** How long a stop waits for a running `restore`. */
 const restoreStopMs = 3_000
 
-interface Member {
-  readonly id: RaftId
-  readonly clusterId: string
+interface Member extends MachineUser {
   readonly clock: Clock
 }
 
@@ -55,6 +55,8 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   apply(bytes: Uint8Array, at: EntryPosition): R {
+    const warning = claimForCommand(this.#machine, this.#member)
+    if (warning !== undefined) this.#warn(warning)
     const command = this.orStop('codec.decode', () => checkDecoded(this.#machine.codec.decode(bytes)))
     return this.orStop('stateMachine.apply', () => this.#machine.apply(command, at))
   }
@@ -66,6 +68,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   async restore(chunks: AsyncGenerator<Uint8Array>): Promise<void> {
+    claimMachine(this.#machine, this.#member)
     const [name, abandoned] = ['stateMachine.restore', deferred()]
     this.#abandonRestore = () => {
       this.#warn(`${name} has not finished, and stop() no longer waits for it`)
@@ -124,6 +127,11 @@ export class AppCode<C, R> implements CommandMachine<R> {
     const { name, error: cause } = this.#failure
     const message = `this peer stopped because ${name} threw: ${messageOf(cause)}. The command may be in the log. Fix ${name}, then restart the peer`
     return new SkeinError(error.code, message, error.detail, { cause })
+  }
+
+  /** Warns if the member has stopped by itself, because an app need not watch `ended`. An exception of the app has warned already. */
+  reportEnd(error: unknown): void {
+    if (error !== undefined && this.#failure === undefined) this.#warn(`stopped: ${messageOf(error)}`)
   }
 
   #stoppedBy(name: string, thrown: unknown): unknown {

@@ -3,6 +3,7 @@
  * commands, exactly-once retries, checked membership changes, and an optional autopilot that promotes learners and removes dead
  * voters.
  */
+
 import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
 import { SkeinError, unexpectedOption } from '../base/errors.js'
@@ -28,7 +29,9 @@ import {
   type RaftRunnerStatus,
   type WaitOptions,
 } from './runner/index.js'
+import { resolveRunnerOptions } from './runner/options.js'
 import { notLeader } from './runner/requests/rejections.js'
+import { checkRequestOptions } from './runner/requests/request-options.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
 /** The options that `Raft.open` passes to its runner unchanged. */
@@ -36,7 +39,7 @@ type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' 
 
 /** What `Raft.open` needs: an identity, a transport and a state machine. */
 export interface RaftPeerOptions<C, R> extends Inherited {
-  /** Receives the committed commands. It must be empty. */
+  /** Receives the committed commands. It must be empty, and serve no other member. */
   readonly stateMachine: StateMachine<C, R, AnySnapshot>
   /**
    * Raft ids of the initial voters, including this peer. Give each of them the same list. Ignored once a log exists. A peer
@@ -81,6 +84,7 @@ export interface ReadOptions extends WaitOptions {
  * @see Ongaro 2014 §4 (members), §6 (clients)
  */
 export class Raft<C, R> implements AsyncDisposable {
+  readonly #id: RaftId
   readonly #runner: RaftRunner
   readonly #app: AppCode<C, R>
   readonly #clock: Clock
@@ -98,6 +102,7 @@ export class Raft<C, R> implements AsyncDisposable {
     options: RaftPeerOptions<C, R>,
     clock: Clock,
   ) {
+    this.#id = options.id
     this.#runner = runner
     this.#removedIds = machine.removed
     this.#app = app
@@ -106,6 +111,7 @@ export class Raft<C, R> implements AsyncDisposable {
     this.#autopilot = options.autopilot && this.#makeAutopilot(options.autopilot)
     this.#members = membersOf(runner.status().conf)
     runner.observe((event) => event.type === 'conf' && this.#recordRemoved(event.conf))
+    void runner.ended.then((error) => app.reportEnd(error))
   }
 
   /**
@@ -125,23 +131,26 @@ export class Raft<C, R> implements AsyncDisposable {
   static async open<C, R>(options: RaftPeerOptions<C, R>): Promise<Raft<C, R>> {
     const { id, stateMachine, bootstrap, autopilot, clock = systemClock, random = systemRandom } = options
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a whole number from 1 to 281474976710655')
-    const app = new AppCode(stateMachine, { id, clusterId: options.clusterId, clock })
+    const app = new AppCode(stateMachine, { id, clusterId: options.clusterId, dir: options.dir, clock })
     if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files
     const machine = new TypedMachine(app)
-    const runner = await RaftRunner.open({
+    const runnerOptions = {
       ...options,
       stateMachine: machine,
+      deduplicates: true,
+      marksNewMembers: true,
       transport: app.transport(options.transport),
       bootstrap: bootstrap === undefined ? undefined : firstVoters(id, bootstrap),
       clock,
       random,
-    })
+    }
+    const runner = await RaftRunner.openResolved(resolveRunnerOptions(runnerOptions, 'Raft.open', ['autopilot']))
     return new Raft(runner, machine, app, options, clock)
   }
 
   /** This peer's raft id. */
   get id(): RaftId {
-    return this.#runner.status().id
+    return this.#id
   }
 
   /** Never rejects. Resolves to undefined after stop(), to the error if this peer failed by itself. */
@@ -202,9 +211,11 @@ export class Raft<C, R> implements AsyncDisposable {
    * const result = await raft.apply('increment', { requestId: 'order-7', deadlineMs: 5_000 })
    */
   async apply(command: C, o: ApplyOptions = {}): Promise<R> {
-    if (o.requestId !== undefined && typeof o.requestId !== 'string') throw unexpectedOption('requestId', o.requestId, 'a text')
+    checkRequestOptions('Raft.apply', o, ['requestId'], { requestId: 'a retry applies the command again' })
+    const { requestId, deadlineMs, signal } = o
+    if (requestId !== undefined && typeof requestId !== 'string') throw unexpectedOption('requestId', requestId, 'a text')
     try {
-      return await this.#runner.propose<R>(encodeRequest(this.#app.encode(command), o.requestId), o)
+      return await this.#runner.propose<R>(encodeRequest(this.#app.encode(command), requestId), { requestId, deadlineMs, signal })
     } catch (error) {
       throw this.#app.explain(error)
     }
@@ -214,7 +225,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * Reads from the state machine. Works on any peer.
    * @param look Called once, synchronously, when the machine may be read.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED,
-   * ERR_SKEIN_STORAGE, or what `look` throws
+   * ERR_SKEIN_STORAGE, ERR_SKEIN_REMOVED (this member was removed), or what `look` throws
    * @see Ongaro 2014 §6.4, §6.4.1
    * @example
    * import type { Raft } from 'skein/raft'
@@ -225,21 +236,25 @@ export class Raft<C, R> implements AsyncDisposable {
    *
    * console.log(await raft.read(() => state.total))
    */
-  async read<T>(look: () => T, { consistency = 'linearizable', ...wait }: ReadOptions = {}): Promise<T> {
+  async read<T>(look: () => T, o: ReadOptions = {}): Promise<T> {
+    const wait = waitOf('read', o, ['consistency'])
+    const { consistency = 'linearizable' } = o
     if (consistency !== 'linearizable' && consistency !== 'lease' && consistency !== 'stale') {
       throw unexpectedOption('consistency', consistency, 'linearizable, lease or stale')
     }
-    if (consistency === 'lease') return await this.#runner.readByLease(look, wait)
-    if (consistency === 'linearizable') await this.#runner.read(wait)
+    if (consistency === 'lease') return await this.#asMember(() => this.#runner.readByLease(look, wait))
+    if (consistency === 'linearizable') await this.#asMember(() => this.#runner.read(wait))
     return look()
   }
 
   /**
    * Resolves once everything committed before the call is applied here.
-   * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE
+   * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE,
+   * ERR_SKEIN_REMOVED
    */
   barrier(o?: WaitOptions): Promise<void> {
-    return this.#runner.barrier(o)
+    const wait = waitOf('barrier', o)
+    return this.#asMember(() => this.#runner.read(wait))
   }
 
   /**
@@ -247,8 +262,9 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, and those of `barrier`
    */
   async verifyLeader(o?: WaitOptions): Promise<void> {
+    const wait = waitOf('verifyLeader', o)
     const term = this.#leadingTerm()
-    await this.#runner.read(o)
+    await this.#runner.read(wait)
     // A leader that steps down never leads again in that term, so an unchanged term proves continuous leadership.
     if (this.#leadingTerm() !== term) {
       const { id, leader } = this.#runner.status()
@@ -302,8 +318,8 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * Removes a member permanently, if a majority of the other voters is reachable.
-   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND
+   * Removes a member permanently, if a majority of the other voters is reachable. Does nothing for a former member.
+   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND (it never was a member)
    */
   remove(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('remove', id, o)
@@ -347,13 +363,23 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   async #change(action: MemberAction, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
+    const wait = waitOf(action, o)
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a raft id from 1 to 2^48 - 1')
     // Ensure that a majority is reachable and that this peer's view of current and former members is up to date.
-    await this.verifyLeader(o)
+    await this.verifyLeader(wait)
     if (action.startsWith('add') && this.#removedIds.has(id)) throw removedMemberError(id)
     const { conf, progress } = this.#runner.status()
+    if (action === 'remove' && this.#removedIds.has(id)) return conf
     const change = planMember(action, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
-    return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, o)
+    if (change === undefined) return conf
+    // See `marksNewMembers`.
+    return await this.#runner.changeConf({ v1: !membersOf(conf).has(id), changes: [change] }, wait)
+  }
+
+  /** No leader responds to a removed member, so its read would wait for the deadline, and then blame the quorum. */
+  async #asMember<T>(read: () => Promise<T>): Promise<T> {
+    if (this.#removedIds.has(this.#id)) throw removedMemberError(this.#id)
+    return await read()
   }
 
   #makeAutopilot(options: AutopilotOptions): Autopilot {
@@ -399,6 +425,12 @@ export class Raft<C, R> implements AsyncDisposable {
     if (status.role !== 'leader') throw notLeader({ id: status.id, lead: status.leader })
     return status.term
   }
+}
+
+/** Checks a method's options, and returns only those that the runner takes, which would otherwise warn under its own name. */
+function waitOf(method: string, o: ReadOptions | undefined, own: readonly (keyof ReadOptions)[] = []): WaitOptions {
+  checkRequestOptions(`Raft.${method}`, o, own)
+  return { deadlineMs: o?.deadlineMs, signal: o?.signal }
 }
 
 function electionMsOf({ tickMs = 100, electionTicks = 10 }: Pick<RaftRunnerOptions, 'tickMs' | 'electionTicks'>): number {

@@ -34,9 +34,12 @@ const coveredInCi = [
   'features/coordination/chaos-schedules-mutants', // features/coordination/chaos-schedules
   'cluster/apps/session-redirects', // cluster/apps/adapters
   'cluster/calls/callers', // virtual/calls
+  'cluster/misspelt-options/', // base/unknown-options
   'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
+  'virtual/advised-retries', // virtual/request-ids and raft/mistakes
+  'virtual/custom-drivers', // virtual/callbacks/cases
   'virtual/callbacks/all', // virtual/callbacks/sample
   'virtual/rolling-deploys-all', // virtual/rolling-deploys
   'virtual/elections', // features/problems/failovers
@@ -176,6 +179,7 @@ const impure = [
   'raft/lease',
   'raft/lost-state',
   'raft/membership-races',
+  'raft/mistakes',
   'raft/raft',
   'raft/runner/chaos',
   'raft/runner/elections/ticker',

@@ -4,6 +4,7 @@ import type { AnySnapshot } from '../../base/machines/snapshot-chunks.js'
 import type { Random } from '../../base/random.js'
 import { type RequiredDefined, withoutUndefined } from '../../base/required-defined.js'
 import { rejectAsync } from '../../base/user-code.js'
+import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
 import type { StateMachine } from './state-machine.js'
@@ -26,6 +27,13 @@ export interface RaftRunnerOptions {
   readonly stateMachine: StateMachine<AnySnapshot>
   /** Makes one entry of each command. The entries of one call are appended together, or not at all. @internal */
   readonly entriesOf?: ((commands: Uint8Array[]) => Uint8Array[]) | undefined
+  /** The state machine applies a command with a request id only once, so errors may advise a retry. @internal */
+  readonly deduplicates?: boolean | undefined
+  /**
+   * A change that adds a member uses the `v1` format, which every release reads. A member that already counts itself as a voter
+   * then knows that its `bootstrap` list was wrong, and does not take the change for its demotion. @internal
+   */
+  readonly marksNewMembers?: boolean | undefined
   /** Carries frames and snapshots to the other peers. */
   readonly transport: RaftTransport
   /** The source of time and timers. */
@@ -88,12 +96,21 @@ export type ResolvedRunnerOptions = RequiredDefined<Omit<RaftRunnerOptions, 'boo
   readonly bootstrap: ConfState | undefined
 }
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option */
-export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunnerOptions {
-  const resolved = {
+/**
+ * @param call The public function that received the options. `own` lists those that it has read itself.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option
+ */
+export function resolveRunnerOptions(
+  options: RaftRunnerOptions,
+  call = 'RaftRunner.open',
+  own: readonly string[] = [],
+): ResolvedRunnerOptions {
+  const defaults = {
     tickMs: 100,
     electionTicks: 10,
     restsWhenIdle: false,
+    deduplicates: false,
+    marksNewMembers: false,
     onSnapshotFailed: (reason: string, to?: RaftId) => {
       const what = to === undefined ? 'failed, so the log keeps growing' : `cannot be sent to member ${to}, which stays behind`
       process.emitWarning(`a Raft snapshot ${what}: ${reason}`, 'SkeinWarning')
@@ -112,9 +129,14 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     segmentBytes: 64 * 1024 * 1024,
     files: options.dir === undefined ? new MemoryFiles() : nodeFiles,
     bootstrap: undefined,
-    ...withoutUndefined(options),
-    dir: options.dir === undefined ? '/memory' : options.dir,
   }
+  const internal = ['entriesOf', 'restsWhenIdle', 'deduplicates', 'marksNewMembers']
+  const known = ['id', 'clusterId', 'dir', 'stateMachine', 'transport', 'clock', 'random', ...own, ...Object.keys(defaults)]
+  warnOfUnknownOptions(call, options, known.filter((name) => !internal.includes(name)) as (keyof RaftRunnerOptions)[], {
+    ignored: internal,
+    harm: { dir: 'the log is kept in memory, and confirmed writes are lost at a restart' },
+  })
+  const resolved = { ...defaults, ...withoutUndefined(options), dir: options.dir === undefined ? '/memory' : options.dir }
   checkInteger(resolved, 'id', 1, 2 ** 48 - 1)
   checkInteger(resolved, 'tickMs', 1, 60_000)
   checkInteger(resolved, 'electionTicks', 3, 10_000)
@@ -128,7 +150,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   checkInteger(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
   checkInteger(resolved, 'maxPendingReads', 1, 1e7)
   checkInteger(resolved, 'segmentBytes', 1, 2 ** 40)
-  for (const flag of ['leaseReads', 'restsWhenIdle'] as const)
+  for (const flag of ['leaseReads', 'restsWhenIdle', 'deduplicates', 'marksNewMembers'] as const)
     if (typeof resolved[flag] !== 'boolean') throw unexpectedOption(flag, resolved[flag], 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
     throw unexpectedOption('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')
