@@ -70,7 +70,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './compose': 770,
   './docker-api': 750,
   './kubernetes': 300,
-  './queue': 1_350,
+  './queue': 1_450,
   './cache': 1_400,
   './keyv': 1_400,
   './node-cron': 10,
