@@ -161,7 +161,7 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   cluster.settleWithin(10_000)
   t.match(
     ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
-    /`skein node activate n\d`, or .*volume move data`$/,
+    /`skein node activate n\d`, or .*volume move data --to NODE`$/,
   )
   cluster.apply({ op: 'node.update', id: owner, availability: 'active' })
   cluster.nodeState(owner, 'down')

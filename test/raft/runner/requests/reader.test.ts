@@ -15,7 +15,8 @@ function setUp() {
   const requests: Uint8Array[] = []
   const options = { clock: { now: () => nowMs }, random: seededRandom(1), tickMs: 10, electionTicks: 10, maxPendingReads: 9 }
   const node = { readIndex: (context: Uint8Array) => requests.push(context) }
-  const reader = new ReadCoordinator(node as never, options as never, { appliedIndex: 1 } as never, () => undefined)
+  const applier = { appliedIndex: 1, conf: { voters: [1, 2, 3], votersOutgoing: [], learners: [] } }
+  const reader = new ReadCoordinator(node as never, options as never, applier as never, () => undefined)
   const tickAfter = (ms: number) => {
     nowMs += ms
     reader.tick(nowMs, () => ({ voters: 3, reachable: 3 }) as never)

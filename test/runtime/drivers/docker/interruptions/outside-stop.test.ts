@@ -54,6 +54,7 @@ function exitedAfter(history: readonly string[]) {
     task: { spec: { limit: {}, container: { tty: true } } },
     logger: { warn() {} },
     entered() {},
+    adviceOn: () => undefined,
     release: async (ending: string) => void container.released.push(ending),
   }
   const unit = new ContainerUnit(parts as unknown as ContainerParts).adopt(runOf(1, true) as never)
