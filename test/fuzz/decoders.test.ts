@@ -118,8 +118,8 @@ t.test('a raft peer processes, drops or refuses well-formed messages with any fi
   const taken = { stepped: 0, dropped: 0 }
   await fuzz(t, {
     times: 20_000,
-    // A message may imply that the log lost acknowledged entries. The peer then stops with ERR_SKEIN_CORRUPT.
-    codes: [...frameCodes, 'ERR_SKEIN_CORRUPT'],
+    // A message may imply that the log lost acknowledged entries, or began with another `bootstrap`. The peer then stops.
+    codes: [...frameCodes, 'ERR_SKEIN_CORRUPT', 'ERR_SKEIN_INVALID_OPTION'],
     spoil: (random) => {
       const message = { ...(pick(random, corpus.raftMessages) as Message) } as Record<string, unknown>
       const edits = [1, 2, 5, 6, 40, 2 ** 31, 2 ** 33, 2 ** 48, 2 ** 53 - 1, 0]

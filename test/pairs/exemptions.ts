@@ -78,6 +78,7 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'queues.cancel',
     'queues.promote',
     'leases.announceStop',
+    'leases.expectLastWork',
     'queues.endLate',
     'queues.purge',
     'queues.configure',
