@@ -20,7 +20,9 @@ const { format, runs } = readArguments(
   Object.entries(shared).flatMap(([name, value]) => [`--${name}`, value]),
   3,
 )
-const parts: Record<keyof typeof baselines, (builds: Pair<string>, runs: number) => Promise<Comparison[]>> = {
+/** A part may skip the rows that are not wanted. */
+type Part = (builds: Pair<string>, runs: number, isWanted: (row: string) => boolean) => Promise<Comparison[]>
+const parts: Record<keyof typeof baselines, Part> = {
   start: startRows,
   'proxy-start': proxyStartRows,
   demo: demoRows,
@@ -42,7 +44,8 @@ const ours = join(import.meta.dirname, '..', 'npm')
 async function rowsBeside(release: EarlierRelease, part: keyof typeof parts): Promise<Row[]> {
   const yard = new ReleaseYard(release)
   try {
-    const comparisons = await parts[part]({ ours, released: dirname(yard.cli(release)) }, runs)
+    const isWanted = (row: string): boolean => (onlyRelease ?? baselines[part][row]?.release ?? release) === release
+    const comparisons = await parts[part]({ ours, released: dirname(yard.cli(release)) }, runs, isWanted)
     return onlyRelease ? comparisons.map((each) => compared(each, { release })) : rowsFor(release, comparisons, baselines[part])
   } finally {
     await yard.close()

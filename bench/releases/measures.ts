@@ -53,7 +53,7 @@ export async function idleRows(builds: Builds, runs: number): Promise<Comparison
   return rows
 }
 
-export async function callRows(builds: Builds, runs: number): Promise<Comparison[]> {
+export async function callRows(builds: Builds, runs: number, isWanted: (row: string) => boolean): Promise<Comparison[]> {
   await using ours = await clusterOf(builds.ours)
   await using released = await clusterOf(builds.released)
   type Side = typeof ours
@@ -69,18 +69,21 @@ export async function callRows(builds: Builds, runs: number): Promise<Comparison
     ['a lock acquired and released, ms', 'less', async (side: Side) => median(await lockTimesMs(side.client, 100))],
     ['jobs a second', 'more', (side: Side) => side.leader.call('jobs', 3_000)],
   ] as const) {
+    if (!isWanted(name)) continue
     // The first releases have no locks or queues.
     if (name.includes('lock') && released.client.locks === undefined) continue
     if (name.includes('jobs') && !existsSync(join(builds.released, 'queue.js'))) continue
     await alternate({ ours, released }, 4, sample) // V8 compiles the hot code meanwhile
     rows.push({ name, better, samples: await alternate({ ours, released }, 5 * runs, sample) })
   }
+  const name = 'skein service ls, ms'
+  if (!isWanted(name)) return rows
   const commands = await alternate({ ours, released }, 5 * runs, async ({ build, url }) => {
     const beganMs = performance.now()
     await run(process.execPath, [join(build, 'cli.js'), 'service', 'ls'], { env: { ...process.env, SKEIN_CONNECT: url } })
     return performance.now() - beganMs
   })
-  return [...rows, { name: 'skein service ls, ms', better: 'less', samples: commands }]
+  return [...rows, { name, better: 'less', samples: commands }]
 }
 
 export async function routeRows(builds: Builds, runs: number): Promise<Comparison[]> {
