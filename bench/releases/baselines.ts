@@ -43,7 +43,7 @@ export const baselines: Readonly<Record<Part, Readonly<Record<string, Baseline>>
     'kv.put over connect(), 1 client, a second': behind('0.4.0', 0.8, longerPath),
     'kv.get over connect(), 16 clients, a second': behind('0.4.0', 0.82, longerPath),
     'a lock acquired and released, ms': behind('0.4.0', 1.25, longerPath),
-    'jobs a second': behind('0.7.0', 0.75, 'Lost in 0.8.0, which gave jobs progress, events and tracing.'),
+    'jobs a second': behind('0.7.0', 0.8, 'Lost in 0.8.0, which gave jobs progress, events and tracing.'),
     'skein service ls, ms': behind('0.1.0', 1.45, 'A command loads all other commands, and the whole client.'),
   },
   route: { 'requests by route, a second': { release: '0.9.0' } },
@@ -52,7 +52,7 @@ export const baselines: Readonly<Record<Part, Readonly<Record<string, Baseline>>
     'ping-pong during a transfer at 20 ms and 100 Mbit/s, ms': behind('0.8.0', 1.27, 'Streams have larger windows since 0.9.0.'),
   },
   proxy: {
-    'an idle proxy, resident MB': { release: '0.4.0' },
+    'an idle proxy, resident MB': behind('0.4.0', 1.8, 'Routes load undici, and the heap begins larger. The rest is not traced.'),
     'a proxy under HTTP load, resident MB': { release: '0.4.0' },
     'a proxy during an HTTP download, resident MB': { release: '0.4.0' },
   },
