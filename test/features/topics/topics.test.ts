@@ -106,5 +106,8 @@ t.test('a message may have 1 MiB, and a subscriber of an earlier release gets a 
 t.test('a broadcast with an unknown outcome does not call a retry safe', async (t) => {
   const call = () => Promise.reject(unknownOutcome('topics.send', 'id', undefined))
   const { broadcast } = topicsClient({ caller: { call } as unknown as ControlCaller, clock: new ManualClock() })
-  await t.rejects(broadcast('news', 1), { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', message: /^broadcast to news: .*deliver it twice; put an id in it/ })
+  await t.rejects(broadcast('news', 1), {
+    code: 'ERR_SKEIN_OUTCOME_UNKNOWN',
+    message: /^broadcast to news: .*deliver it twice; put an id in it/,
+  })
 })
