@@ -120,7 +120,7 @@ function rolloutProblem(
       ? undefined
       : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
   }
-  // Whoever aborts a rollout knows of it.
+  // `skein rollout abort` also records a failure. The operator asked for that rollback, so it is not listed as a problem.
   if (rollback?.failure !== undefined && rollback.failure !== abortedOnRequest && !rollout.isDismissed) {
     const title = `The update of ${subject} failed, and ${phase === 'rolled-back' ? 'was' : 'is being'} rolled back`
     return {

@@ -41,7 +41,7 @@ function fixedPortsOf(service: Service) {
 function warningOf({ name, namespace, spec }: Service, target: number, published: number): string {
   const declared = (spec.ports ?? []).flatMap((port) => (typeof port === 'object' ? port : parsePorts(port)))
   const isChosen = declared.some((port) => port.published === published)
-  // Whoever gave one number expects to reach the service there.
+  // With `-p 3000`, skein chose the published port. The user meant 3000, so the advice publishes that port.
   const wanted = isChosen ? published : target
   const flags = `--publish-rm ${target} --publish-add published=${wanted}${namespace ? ` --namespace ${namespace}` : ''}`
   const update = `run \`skein service update ${name} ${flags}\`, or write { published: ${wanted} } under ports`

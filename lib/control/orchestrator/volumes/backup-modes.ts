@@ -70,13 +70,15 @@ export function backupModesOf(view: StoreView): (binding: string) => DataMode {
 }
 
 /**
- * The bindings that `compose down` has left without a service, and for which all their removed services chose `skip`. One that
- * names no mode may have taken over the data from the one that skipped it. The other modes do not matter then, because nothing writes the data.
+ * The bindings that `compose down` has left without a service, and for which all their removed services chose `skip`. A service
+ * without a mode prevents the skip, because it may have taken over the data from the one that skipped it. The other modes do not
+ * matter, because nothing writes the data.
  */
 function skippedWhileDown(view: StoreView): ReadonlySet<string> {
+  const all = [...view.retainedServices()]
+  if (!all.some(({ removed }) => removed?.backupModes !== undefined)) return new Set()
   const skips = new Map<string, boolean>()
-  if (![...view.retainedServices()].some(({ removed }) => removed?.backupModes !== undefined)) return new Set()
-  for (const retained of view.retainedServices()) {
+  for (const retained of all) {
     const { removed } = retained
     if (removed === undefined) continue
     const { resolved } = resolveServiceSpec(removed)

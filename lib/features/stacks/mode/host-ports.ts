@@ -26,9 +26,11 @@ type NodeTest = (task: Task, spec: ServiceSpec) => Promise<boolean>
  * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE
  */
 export function checkHostPortsOfDeploy(flow: Workflow, specs: readonly ServiceSpec[], pruned: readonly Service[]): Promise<void> {
-  // The specs of a rollback can name a node that the stack has left since.
   return rejectTaken(flow, specs, pruned, async ({ node, nodeName }, { labels = {} }) => {
-    return nodeName === labels[modeLabels.node] && node === ((await presentNodeOf(flow, labels[stackLabel] ?? '')) ?? node)
+    if (nodeName !== labels[modeLabels.node]) return false
+    // The specs of a rollback can name a node that the stack has left since.
+    const present = await presentNodeOf(flow, labels[stackLabel] ?? '')
+    return present === undefined || present === node
   })
 }
 
