@@ -1,7 +1,7 @@
 /** What an app gets from an embedded peer. Options: --only NAMES (see `parts`) --runs N --etcd PATH --format json. */
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { AppProcesses } from '../test/features/coordination/app-processes.js'
+import { AppProcesses } from '../test/cluster/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { cacheMemoryRows, cacheRateRows } from './apps/cache.js'
 import { failoverRows } from './apps/failover.js'

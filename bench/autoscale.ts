@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { clientUrl, fetchText, pollUntil } from '../lib/frontends/cli/demo/observe.js'
 import { type Cluster, connect } from '../lib/index.js'
-import { hpaScaler, lacksTrace, readArrivals, replay, skeinScaler } from '../test/control/orchestrator/autoscale/arrivals.js'
 import { openFleet } from '../test/support/fleet.js'
 import { freePort } from '../test/support/ports.js'
+import { hpaScaler, lacksTrace, readArrivals, replay, skeinScaler } from '../test/unit/control/orchestrator/autoscale/arrivals.js'
 import {
   atMost,
   informationalRow,

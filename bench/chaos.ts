@@ -1,11 +1,11 @@
 /**
  * Five managers as processes under all kinds of faults at once, while clients put, get and compare-and-set; then the recorded history is
- * checked and the managers' tables are compared. What each kind of fault is: test/chaos/README.md.
+ * checked and the managers' tables are compared. What each kind of fault is: test/cluster/chaos/README.md.
  */
 import { messageOf } from '../lib/base/errors.js'
-import { readChaosArguments, usage } from '../test/chaos/arguments.js'
-import { failuresOf, formatJson, formatText } from '../test/chaos/report.js'
-import { runChaos } from '../test/chaos/run.js'
+import { readChaosArguments, usage } from '../test/cluster/chaos/arguments.js'
+import { failuresOf, formatJson, formatText } from '../test/cluster/chaos/report.js'
+import { runChaos } from '../test/cluster/chaos/run.js'
 
 const args = readChaosArguments(process.argv.slice(2))
 if ('error' in args) {

@@ -3,10 +3,10 @@
  * compares a routed network with the same WireGuard set up by hand, and with the proxies of an ordinary network. Needs root.
  */
 import { execFileSync } from 'node:child_process'
-import { librariesOf } from '../test/drill/images/base.js'
+import { librariesOf } from '../test/simulation/drill/images/base.js'
 import { enterLab, eventually } from '../test/support/engine.js'
 import { labBlocker } from '../test/support/lab.js'
-import { deploy, type Host, missingPrograms, server, startPair } from '../test/system/routed/hosts.js'
+import { deploy, type Host, missingPrograms, server, startPair } from '../test/system/runtime/routed/hosts.js'
 import { informationalRow, machine, median, print, readArguments, timesRival } from './report.js'
 
 const seconds = 4

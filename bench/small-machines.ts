@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
-import { AppProcesses } from '../test/features/coordination/app-processes.js'
+import { AppProcesses } from '../test/cluster/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
 import { atMost, machine, median, print, type Row, readArguments, skipped, timesRival } from './report.js'

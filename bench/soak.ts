@@ -1,6 +1,6 @@
 /**
  * Whether three managers stay flat under churn. The first part fills their histories, and further parts repeat the same work
- * until the longest history, one hour, has passed. test/soak/ does the same in virtual time.
+ * until the longest history, one hour, has passed. test/virtual/control/manager/ does the same in virtual time.
  * Needs Linux and busybox. Options: --minutes N --snapshots DIR (heap snapshots of each manager) --format json.
  */
 import { execFileSync } from 'node:child_process'
@@ -9,8 +9,8 @@ import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { AppProcesses } from '../test/cluster/features/coordination/app-processes.js'
 import { eventually } from '../test/cluster/support.js'
-import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import { freePorts } from '../test/support/ports.js'
 import type { Commands } from './apps/app.js'
 import { atMost, informationalRow, machine, print, type Row } from './report.js'

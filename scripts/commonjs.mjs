@@ -31,7 +31,7 @@ export async function bundleCommonJs(root, out, names) {
     keepNames: true,
     lineLimit: 200,
     logLevel: 'warning',
-    // An entry that only re-exports can import an empty chunk. test/package.test.ts allows no other bare import.
+    // An entry that only re-exports can import an empty chunk. test/repo/package.test.ts allows no other bare import.
     logOverride: { 'ignored-bare-import': 'silent' },
     plugins: [requiring],
   })

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A minimal Debian 13 for test/system/platforms/debian-13.test.ts. Run it as root on Debian.
+# A minimal Debian 13 for test/system/peer/platforms/debian-13.release.test.ts. Run it as root on Debian.
 #   debian-13.sh build DIR           builds the system in DIR, with mmdebstrap and this machine's npm
 #   debian-13.sh offline DIR SCRIPT  runs SCRIPT in a login shell of the system's user, on a network that has only loopback
 #   debian-13.sh online DIR SCRIPT   the same on this machine's network, for npm's installs

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prepares DIR for test/system/platforms: Node for Windows from conda-forge with a Wine prefix, and Debian 13's Node for arm64.
+# Prepares DIR for test/system/peer/platforms: Node for Windows from conda-forge with a Wine prefix, and Debian 13's Node for arm64.
 # Run it as root on Debian x64. It installs Wine and qemu-user; everything else stays in DIR.
 # The tests look in /usr/local/lib/skein-test-platforms, or where SKEIN_TEST_PLATFORMS points.
 set -euo pipefail

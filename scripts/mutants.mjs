@@ -19,18 +19,20 @@ const usage = `usage: npm run mutants -- [--only NAME]... [--layers conformance,
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const conformance = process.env.SKEIN_RAFT_CONFORMANCE ?? join(root, '..', 'shared', 'raft-conformance')
+const walTests = ['test/unit/raft/wal', 'test/simulation/raft/wal']
+const paperTest = 'test/unit/raft/raft-paper.test.js'
 const copied = {
   'lib/raft/core': [
     'lib/base',
     'lib/raft/core',
     'lib/lab/sim',
-    'test/raft/core',
-    'test/paper/raft-paper.test.js',
-    'test/lab/sim/raft-seeds.js',
+    'test/unit/raft/core',
+    paperTest,
+    'test/simulation/lab/sim/raft-seeds.js',
   ],
-  'lib/raft/wal': ['lib/base', 'lib/raft/core', 'lib/raft/wal', 'test/raft/wal'],
+  'lib/raft/wal': ['lib/base', 'lib/raft/core', 'lib/raft/wal', ...walTests],
 }
-const contracts = ['test/raft/contract.js', 'test/raft/checked-contract.js']
+const contracts = ['test/unit/raft/contract.js', 'test/unit/raft/checked-contract.js']
 /** A mutant counts as hung after this multiple of the unmodified code's run time. */
 const HANG_FACTOR = 10
 const HANG_MIN_MS = 20_000
@@ -43,15 +45,15 @@ const commands = {
     return [
       join(root, 'scripts/raft-conformance/run.mjs'),
       '--core',
-      join(folder, 'test/raft/contract.js'),
+      join(folder, 'test/unit/raft/contract.js'),
       '--mode',
       'strict',
       ...files,
     ]
   },
-  paper: (folder) => tests(folder, 'test/paper'),
-  core: (folder) => tests(folder, 'test/raft/core'),
-  wal: (folder) => tests(folder, 'test/raft/wal', ['real-disk.test.js', 'inspect.test.js']),
+  paper: (folder) => testsIn(folder, [paperTest]),
+  core: (folder) => tests(folder, ['test/unit/raft/core']),
+  wal: (folder) => tests(folder, walTests),
   sim: (folder) => [join(root, 'scripts/mutants/run-seeds.mjs'), folder, String(options.seeds)],
 }
 
@@ -60,11 +62,11 @@ function layersOf({ folder }) {
   return layers.filter((layer) => (layer === 'wal') === (folder === 'lib/raft/wal'))
 }
 
-function tests(folder, path, without = []) {
-  const files = readdirSync(join(folder, path)).filter((name) => name.endsWith('.test.js') && !without.includes(name))
+function tests(folder, dirs) {
+  const paths = dirs.flatMap((dir) => readdirSync(join(folder, dir)).map((name) => join(dir, name)))
   return testsIn(
     folder,
-    files.map((name) => join(path, name)),
+    paths.filter((path) => path.endsWith('.test.js')),
   )
 }
 
@@ -73,8 +75,8 @@ function testsIn(folder, files) {
 }
 
 function layerOfFile(path) {
-  if (path.startsWith('test/paper/')) return 'paper'
-  return path.startsWith('test/raft/wal/') ? 'wal' : 'core'
+  if (path === paperTest) return 'paper'
+  return walTests.includes(dirname(path)) ? 'wal' : 'core'
 }
 
 const options = readArguments()

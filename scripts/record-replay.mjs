@@ -1,4 +1,5 @@
-// Records the logs and expected digests of test/protocol/store/replay.test.ts. An earlier release encodes and applies every entry.
+// Records the logs and expected digests of test/cluster/protocol/store/replay.test.ts.
+// An earlier release encodes and applies every entry.
 // usage: node scripts/record-replay.mjs DIR, where DIR is a built checkout of that release. Build this checkout first.
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -21,7 +22,7 @@ const load = (path) => import(pathToFileURL(join(dist, path)))
 const { releaseLevel, releaseVersion } = await load('lib/base/version.js')
 const scope = scopes[releaseVersion]
 assert(scope, `name a built checkout of release ${Object.keys(scopes).join(' or ')}`)
-const replay = 'test/protocol/store/replay.js'
+const replay = 'test/cluster/protocol/store/replay.js'
 cpSync(join(root, 'dist', replay), join(dist, replay))
 const { replayDirectory, replayEntries } = await load(replay)
 const { applyCommand, decodeCommand, encodeCommand, Tables } = await load('lib/protocol/store/index.js')
@@ -30,8 +31,10 @@ const resolveServiceOps =
   releaseLevel < 9
     ? (await load('lib/protocol/store/nouns/service/decide.js')).decide
     : (await load('lib/protocol/store/resources/service/decide.js')).resolveServiceOps
-const { found, node, put } = await load('test/protocol/store/harness.js')
-const { history } = await load('test/protocol/store/history.js')
+// Releases before 0.10.0 have no folder for unit tests.
+const helpers = releaseLevel < 10 ? 'test/protocol/store' : 'test/unit/protocol/store'
+const { found, node, put } = await load(`${helpers}/harness.js`)
+const { history } = await load(`${helpers}/history.js`)
 
 const [a, b, id] = ['node00000001', 'node00000002', 'service00001']
 const mounts = [{ type: 'volume', source: 'data', target: '/data' }]

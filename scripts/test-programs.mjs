@@ -6,9 +6,9 @@ import { bundleModules } from './es-modules.mjs'
 
 /** Sources by the file that they become, below dist/test/. */
 const ofTests = {
-  'chaos/peer-process.bundle.js': 'test/chaos/peer-process.ts',
-  'features/coordination/peer-process.bundle.js': 'test/features/coordination/peer-process.ts',
-  'features/coordination/skein-thread.js': 'test/features/coordination/faulty-network.ts',
+  'cluster/chaos/peer-process.bundle.js': 'test/cluster/chaos/peer-process.ts',
+  'cluster/features/coordination/peer-process.bundle.js': 'test/cluster/features/coordination/peer-process.ts',
+  'cluster/features/coordination/skein-thread.js': 'test/cluster/features/coordination/faulty-network.ts',
 }
 
 /** The same below dist/bench/overlay/. */

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { createRequire } from 'node:module'
 import type { Client } from '../../lib/index.js'
-import { AppProcesses } from '../../test/features/coordination/app-processes.js'
+import { AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
 import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
 import { hasRedis, startRedis } from './redis.js'

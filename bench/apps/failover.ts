@@ -1,6 +1,6 @@
 /** How long the writes of an app pause when the leader is lost. Unlike `bench:raft`, this runs whole peers. */
 import { setTimeout } from 'node:timers/promises'
-import { AppProcesses } from '../../test/features/coordination/app-processes.js'
+import { AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
 import { EtcdCluster, etcdVersion } from '../raft/etcd-cluster.js'
 import { loseLeader, settleMs } from '../raft/failover.js'
 import { informationalRow, median, type Row, skipped } from '../report.js'

@@ -1,7 +1,7 @@
 /** The figures of `skein/queue`. The app is a client, as an app of Redis is. */
 import { setTimeout } from 'node:timers/promises'
 import { deferred } from '../../lib/base/async/deferred.js'
-import { AppProcesses } from '../../test/features/coordination/app-processes.js'
+import { AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
 import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
 import { startBullMq } from './bullmq.js'

@@ -1,9 +1,9 @@
 /** How long work pauses when its process is killed, stopped, paused or cut off. */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../lib/base/system.js'
+import { type App, AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
+import type { Commands } from '../../test/cluster/features/coordination/peer-process.js'
 import { eventually } from '../../test/cluster/support.js'
-import { type App, AppProcesses } from '../../test/features/coordination/app-processes.js'
-import type { Commands } from '../../test/features/coordination/peer-process.js'
 import { atLeast, atMost, median, type Row } from '../report.js'
 
 type Holder = App<Commands>

@@ -1,6 +1,6 @@
 /** Members in network namespaces, where a fifth of all packets that arrive is dropped. */
-import { namespaceSkipReason, openNamespaces } from '../../test/chaos/network.js'
-import { filterPackets, packetFilterSkipReason } from '../../test/chaos/packet-filter.js'
+import { namespaceSkipReason, openNamespaces } from '../../test/cluster/chaos/network.js'
+import { filterPackets, packetFilterSkipReason } from '../../test/cluster/chaos/packet-filter.js'
 import { MemberGroup } from './group.js'
 import { type SteadyStats, wait, watchPeace } from './peace.js'
 

@@ -1,7 +1,7 @@
 /** Targets T8 to T13: false deaths and steady-state cost, with the same seed counts as the other targets. */
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
-import type { ScenarioOptions, SteadyStateStats } from '../../test/lab/sim/overlay/index.js'
-import { measureSteadyState, type OverlaySim, pauseRepeatedly, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
+import type { ScenarioOptions, SteadyStateStats } from '../../test/unit/lab/sim/overlay/index.js'
+import { measureSteadyState, type OverlaySim, pauseRepeatedly, stallAtRandom } from '../../test/unit/lab/sim/overlay/index.js'
 import { atMost, median, type Row } from '../report.js'
 import { type Cell, fullSeeds, type RecordResult, round, sizes } from './cells.js'
 

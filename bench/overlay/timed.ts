@@ -7,7 +7,7 @@ import {
   meetAgain,
   restartAll,
   restartOne,
-} from '../../test/lab/sim/overlay/index.js'
+} from '../../test/unit/lab/sim/overlay/index.js'
 import { atMost, informationalRow, median, missed, percentile, type Row, skipped } from '../report.js'
 import { type Cell, firstWord, fullSeeds, type RecordResult, round, type Size, sizes } from './cells.js'
 

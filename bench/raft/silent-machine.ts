@@ -1,5 +1,5 @@
 /** The leader's machine falls silent: in network namespaces, where every packet from and to it is dropped. */
-import { type Network, namespaceSkipReason, openNamespaces } from '../../test/chaos/network.js'
+import { type Network, namespaceSkipReason, openNamespaces } from '../../test/cluster/chaos/network.js'
 import type { Member } from './cluster.js'
 import { loseLeader } from './failover.js'
 import { SkeinCluster } from './skein-cluster.js'

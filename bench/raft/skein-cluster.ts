@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { TestAuthority } from '../../lib/lab/testing/test-authority.js'
-import { loopback, type Network } from '../../test/chaos/network.js'
+import { loopback, type Network } from '../../test/cluster/chaos/network.js'
 import { type Cluster, type LogCounters, type Member, until } from './cluster.js'
 import type { PeerMessage, PeerOrder, PeerSetup, PeerStatus } from './skein-peer.js'
 

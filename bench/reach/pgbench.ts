@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { postgresVersion } from '../../test/drill/images/postgres.js'
+import { postgresVersion } from '../../test/simulation/drill/images/postgres.js'
 import { labBlocker } from '../../test/support/lab.js'
 import { median, type Row, skipped, timesRival } from '../report.js'
 import type { Settings } from './cluster.js'

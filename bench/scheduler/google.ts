@@ -9,7 +9,7 @@ import { releaseLevel } from '../../lib/base/version.js'
 import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
 import { planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
-import { BenchCluster } from '../../test/control/orchestrator/bench-cluster.js'
+import { BenchCluster } from '../../test/unit/control/orchestrator/bench-cluster.js'
 import { atLeast, atMost, informationalRow, type Row, skipped } from '../report.js'
 
 const dir = join(

@@ -4,7 +4,7 @@ import { releaseLevel } from '../../lib/base/version.js'
 import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
 import { planEnforcement, planReaping, planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
-import { BenchCluster } from '../../test/control/orchestrator/bench-cluster.js'
+import { BenchCluster } from '../../test/unit/control/orchestrator/bench-cluster.js'
 import { atMost, median, type Row } from '../report.js'
 
 const sizes = [

@@ -9,7 +9,7 @@ import { eventually, type Lab, type TestEngine } from '../../test/support/engine
 import { labAddress } from '../../test/support/lab.js'
 import { cliFile } from '../../test/support/lab-peer.js'
 import { rcloneProgram, startRclone, withoutRclone } from '../../test/support/rclone.js'
-import { passphrase } from '../../test/system/rebuild/support.js'
+import { passphrase } from '../../test/system/features/rebuild/support.js'
 import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import { costOf, measureBackup, onDisk, startManagers, wipe } from './off-site-lab.js'
 

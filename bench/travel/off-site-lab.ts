@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { connect } from '../../lib/index.js'
 import { eventually, type Lab, type TestEngine } from '../../test/support/engine.js'
 import { cliFile, upInLab } from '../../test/support/lab-peer.js'
-import { killContainers } from '../../test/system/rebuild/support.js'
+import { killContainers } from '../../test/system/features/rebuild/support.js'
 
 export interface Cost {
   readonly seconds: number

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import type { Lab, TestEngine } from '../../test/support/engine.js'
 import { labAddress } from '../../test/support/lab.js'
 import { startRclone, withoutRclone } from '../../test/support/rclone.js'
-import { passphrase, startUp } from '../../test/system/rebuild/support.js'
+import { passphrase, startUp } from '../../test/system/features/rebuild/support.js'
 import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import { type Cost, costOf, measureBackup, onDisk, residentMb, startManagers, wipe } from './off-site-lab.js'
 

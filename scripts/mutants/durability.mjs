@@ -14,7 +14,7 @@ export const durability = [
     safety: true,
     section: 'thesis §3.8',
     short: true,
-    noticedBy: 'test/raft/core/ready.test.js',
+    noticedBy: 'test/unit/raft/core/ready.test.js',
   },
   {
     name: 'an acknowledgement leaves before the entries are written',
@@ -73,7 +73,7 @@ export const durability = [
     safety: true,
     section: 'thesis §3.8',
     short: true,
-    noticedBy: 'test/raft/core/log.test.js',
+    noticedBy: 'test/unit/raft/core/log.test.js',
   },
   {
     name: 'does not ask for a sync of a vote',

@@ -10,7 +10,7 @@ export const log = [
     safety: true,
     section: 'thesis §3.6.2',
     short: true,
-    noticedBy: 'test/paper/raft-paper.test.js',
+    noticedBy: 'test/unit/raft/raft-paper.test.js',
   },
   {
     name: 'a follower commits past the last new entry',
@@ -20,7 +20,7 @@ export const log = [
     safety: true,
     section: 'thesis §3.5',
     short: true,
-    noticedBy: 'test/raft/core/log.test.js',
+    noticedBy: 'test/unit/raft/core/log.test.js',
   },
   {
     name: 'a heartbeat tells a commit index past what the follower is known to have',
@@ -38,7 +38,7 @@ export const log = [
     safety: true,
     section: 'thesis §3.5',
     short: true,
-    noticedBy: 'test/paper/raft-paper.test.js',
+    noticedBy: 'test/unit/raft/raft-paper.test.js',
   },
   {
     name: 'does not compare the term before the new entries',

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 const [folder, count] = process.argv.slice(2)
 const load = (path) => import(pathToFileURL(join(folder, path)).href)
 const { simulate } = await load('lib/lab/sim/index.js')
-const { knownSeeds } = await load('test/lab/sim/raft-seeds.js')
+const { knownSeeds } = await load('test/simulation/lab/sim/raft-seeds.js')
 const runs = [...knownSeeds, ...Array.from({ length: Number(count) }, (_, at) => ({ seed: at + 1 }))]
 for (const { seed, eventsMax, without } of runs) {
   const result = simulate({

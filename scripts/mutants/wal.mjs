@@ -10,7 +10,7 @@ export const wal = [
     find: '  await file.truncate(tail.offset)\n',
     replace: '',
     short: true,
-    noticedBy: 'test/raft/wal/fire.test.js',
+    noticedBy: 'test/simulation/raft/wal/fire.test.js',
   },
   {
     name: 'a cut-short write is not kept aside',
@@ -25,7 +25,7 @@ export const wal = [
     find: '    await this.#file.sync()\n  }\n\n  close',
     replace: '  }\n\n  close',
     short: true,
-    noticedBy: 'test/raft/wal/wal-model.test.js',
+    noticedBy: 'test/unit/raft/wal/wal-model.test.js',
   },
   {
     name: 'the header of a segment is not synced',
@@ -68,7 +68,7 @@ export const wal = [
     find: '    await makeDurable(options.files, last)\n',
     replace: '',
     short: true,
-    noticedBy: 'test/raft/wal/replay.test.js',
+    noticedBy: 'test/unit/raft/wal/replay.test.js',
   },
   {
     name: 'a write after a failed one is tried',

@@ -4,11 +4,11 @@ import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import type { PeerOptions } from '../../lib/index.js'
-import type { Ready } from '../chaos/peer-process.js'
-import type { ClockJump } from '../chaos/shiftable-clock.js'
+import type { Ready } from './chaos/peer-process.js'
+import type { ClockJump } from './chaos/shiftable-clock.js'
 import { freshDir, type Teardown } from './support.js'
 
-const peerFile = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
+const peerFile = fileURLToPath(new URL('./chaos/peer-process.bundle.js', import.meta.url))
 
 /** A peer in a child process, so that a test can kill it, suspend and resume it, or make its clocks jump. */
 export class ChildProcessPeer {

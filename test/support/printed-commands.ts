@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Command, Option } from 'commander'
 import ts from 'typescript'
 import { commandEquivalents } from '../../lib/frontends/cli/hints.js'
-import { read, root } from '../documents.js'
+import { read, root } from './documents.js'
 
 /** Stands for a value that a message computes. */
 export const computed = '§'

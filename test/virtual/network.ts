@@ -4,7 +4,7 @@
  */
 import { MemoryNetwork } from '../../lib/overlay/transport/index.js'
 import type { PeerNetwork } from '../../lib/peer/types.js'
-import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
+import { MemoryDatagrams } from '../unit/overlay/datagram/memory-datagrams.js'
 import { clock } from './clock.js'
 
 const switchboard = new MemoryNetwork(clock)

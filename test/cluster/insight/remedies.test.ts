@@ -1,8 +1,0 @@
-/** Causes each problem of the table of remedies that needs real sockets, runs the commands that it prints, and sees it go. */
-import t from 'tap'
-import { playAll } from '../../remedies/play.js'
-import { realWorld } from '../../remedies/real-world.js'
-import { socketRows } from '../../remedies/socket-rows.js'
-
-t.jobs = 6
-playAll(t, realWorld, socketRows)

@@ -1,0 +1,164 @@
+/**
+ * Checks that the documentation matches the code (metrics, CLI commands, limits and file names), and follows its own rules on
+ * length and release numbers. `page` reads a Markdown page under docs/.
+ */
+import { existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Command } from 'commander'
+import t from 'tap'
+import { releaseVersion } from '../../../lib/base/version.js'
+import { sessionlessMs } from '../../../lib/control/dispatcher/node-liveness.js'
+import { exitCodes } from '../../../lib/frontends/cli/index.js'
+import { buildProgram } from '../../../lib/frontends/cli/program.js'
+import { createPeer } from '../../../lib/index.js'
+import { defaultClusterSettings } from '../../../lib/model/cluster.js'
+import { payloadBytesMax } from '../../../lib/model/data/payload.js'
+import { replicasMax } from '../../../lib/model/spec/mode.js'
+import { networksMax, networksOfClusterMax } from '../../../lib/model/traffic/network.js'
+import { raftMetricsOf } from '../../../lib/peer/status/raft-metrics.js'
+import { commandBytesMax } from '../../../lib/protocol/store/command-codec.js'
+import { keyBytesMax, valueBytesMax } from '../../../lib/protocol/store/resources/kv/ops.js'
+import type { RaftRunnerMetrics } from '../../../lib/raft/index.js'
+import { documents, page, read, root } from '../../support/documents.js'
+import { fakeDeps } from '../../unit/frontends/cli/fake-deps.js'
+
+t.test('metrics.md lists exactly the existing metrics, with both names of each Raft metric', { timeout: 60_000 }, async (t) => {
+  const rows = [...page('reference/metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
+  const peer = await createPeer()
+  t.teardown(() => peer.stop())
+  const names = rows.map(([, one, other]) => other ?? one)
+  t.same(names.sort(), Object.keys(peer.metrics()).sort())
+  const raftNames = rows.filter(([, , other]) => other !== undefined).map(([, one]) => one as string)
+  const renamed = raftMetricsOf(Object.fromEntries(raftNames.map((name) => [name, 0])) as unknown as RaftRunnerMetrics)
+  const withoutTotal = (name: string) => name.replace(/_total$/, '')
+  t.same(
+    Object.keys(renamed).map(withoutTotal),
+    rows.flatMap(([, , other]) => (other === undefined ? [] : [withoutTotal(other)])),
+    'both names in a row refer to the same metric',
+  )
+})
+
+t.test('cli.md lists exactly the existing commands and exit codes', async (t) => {
+  const names = (command: Command, before: string): string[] => {
+    const own = command.commands.filter((each) => each.name() !== 'help')
+    const runs = own.length === 0 || before === 'skein lab'
+    return [...(runs ? [before] : []), ...own.flatMap((each) => names(each, `${before} ${each.name()}`))]
+  }
+  const existing = names(await buildProgram(fakeDeps(), () => undefined), 'skein')
+  const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z][a-z-]*)+)/gm)].map(
+    ([, command]) => command as string,
+  )
+  t.strictSame(documented.sort(), existing.sort())
+  const codes = [...page('reference/cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
+  t.strictSame(codes, Object.values(exitCodes))
+})
+
+t.test('limits.md matches the limits in the code', async (t) => {
+  const bound = (what: string): string | undefined =>
+    page('reference/limits')
+      .split('\n')
+      .find((line) => line.startsWith(`| ${what}`))
+      ?.split('|')[2]
+      ?.trim()
+  const { heartbeatMs, graceFactor, pauseToleranceMs, taskHistory } = defaultClusterSettings
+  t.equal(bound('replicas of a service'), replicasMax.toLocaleString('en'))
+  t.equal(bound('a key'), `${keyBytesMax} bytes`)
+  t.equal(bound('a value'), `${valueBytesMax / 2 ** 20} MiB`)
+  const { secret, config } = payloadBytesMax
+  t.equal(bound('a secret, a config'), `${secret / 2 ** 10} KiB, ${(config / 2 ** 10).toLocaleString('en')} KiB`)
+  t.equal(bound('networks of a cluster'), `${networksOfClusterMax.toLocaleString('en')}, ${networksMax}`)
+  t.equal(bound('one write'), `${commandBytesMax / 2 ** 20} MiB`)
+  t.equal(bound('ended tasks'), String(taskHistory))
+  const silences = `degraded after ${(heartbeatMs * graceFactor) / 1_000} s of silence, down after at most ${pauseToleranceMs / 1_000} s`
+  t.equal(bound("a worker's heartbeat"), `every ${heartbeatMs / 1_000} s; ${silences}`)
+  t.equal(bound('a worker that reaches members'), `degraded, then down after ${sessionlessMs / 60_000} min`)
+})
+
+t.test('every source file that the design documents name exists', async (t) => {
+  const text = documents
+    .filter((path) => /^(ARCHITECTURE|CONTRIBUTING|DEPENDENCIES|docs\/concepts\/(decisions|internals))/.test(path))
+    .map(read)
+    .join('\n')
+  const named = [...text.matchAll(/`(?!(?:lib|test|examples|skein|scripts)\/)([a-z-]+(?:\/[a-z-]+)+)(?:\.ts)?`/g)].map(
+    ([, path]) => path as string,
+  )
+  t.ok(named.length > 10)
+  for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
+})
+
+t.test('the README and ARCHITECTURE.md stay within their word limits', async (t) => {
+  for (const [path, wordsMax] of Object.entries({ 'README.md': 1_300, 'ARCHITECTURE.md': 1_500 })) {
+    const words = read(path).trim().split(/\s+/).length
+    t.ok(words <= wordsMax, `${path}: ${words} words; the limit is ${wordsMax}`)
+  }
+})
+
+const tarball = `skein-${releaseVersion}.tgz`
+
+t.test("install commands name this release's tarball, because a wildcard can match an older one", async (t) => {
+  const examples = readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => /(README\.md|Dockerfile)$/.test(path) && !path.includes('node_modules'))
+    .map((path) => `examples/${path}`)
+  const named = [...documents, ...examples].flatMap((path) =>
+    (read(path).match(/\bskein-(?!VERSION)\S*?\.tgz/g) ?? []).map((name) => ({ path, name })),
+  )
+  t.ok(named.some(({ path }) => path === 'README.md'))
+  t.strictSame(
+    named.filter(({ name }) => name !== tarball),
+    [],
+  )
+})
+
+/** The releases and numbered feature levels that a page names, outside `@since`, the tarball and sections on formats. */
+function releasesIn(text: string): string[] {
+  const prose = text
+    .replace(/^#+ The format of .*\n(?:(?!#).*\n)*/gm, '')
+    .replace(/(?:Since|@since) \d+\.\d+\.\d+(?=\.?(?: \||$))/gm, '')
+    .replace(/\]\([^)]*\)/g, '')
+    .replaceAll(tarball, '')
+  return prose.match(/(?<![\d.])0\.\d+\.\d+(?!\.?\d)|\b(?:skein|release) \d+\.\d+|\blevels?\s+\d+/gi) ?? []
+}
+
+t.test('only the upgrade guide, the formats and @since name a release or a feature level', async (t) => {
+  const exempt = ['docs/guides/upgrade.md', 'docs/reference/backup-format.md']
+  for (const path of documents.filter((each) => /^(README|SECURITY|docs\/)/.test(each) && !exempt.includes(each))) {
+    // The spec reference has its `@since` in a column.
+    const text = path === 'docs/reference/spec.md' ? read(path).replace(/\| [\d.]+ \|/g, '|') : read(path)
+    t.strictSame(releasesIn(text), [], path)
+  }
+  t.strictSame(releasesIn('Since 0.7.0, it needs [feature level](upgrade.md) 7.'), ['0.7.0', 'level 7'])
+  t.strictSame(releasesIn('It listens on 0.0.0.0 or 127.0.0.1 within 0.5 s. Since 0.7.0.'), [])
+})
+
+t.test('each feature that stability.md lists as a preview is marked as one in its guide', async (t) => {
+  const features = page('reference/stability').match(/^\| \[.*(?=\| preview \|)/gm) ?? []
+  const guides = features.join().match(/(?<=\]\()[^)#]+/g) ?? []
+  t.not(guides.length, 0)
+  for (const guide of guides) t.ok(/\[previews?\]\([^)]*stability\.md/.test(read(join('docs/reference', guide))), guide)
+})
+
+t.test('the READMEs of examples/ and test/ list exactly the entries of their folders', async (t) => {
+  for (const dir of ['examples', 'test']) {
+    const listed = read(`${dir}/README.md`).match(/(?<=^\| [[`])[\w.-]+/gm) ?? []
+    const present = readdirSync(join(root, dir)).filter((name) => name !== 'README.md' && !name.startsWith('.'))
+    t.strictSame(listed.toSorted(), present.toSorted(), `${dir}/README.md`)
+  }
+})
+
+t.test('the example method in CONTRIBUTING.md appears verbatim in exactly three source files', async (t) => {
+  const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
+  const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
+  t.same(files.toSorted(), ['control/client/nodes.ts', 'control/manager/api/nodes.ts', 'protocol/contract/nodes.ts'])
+  const samples = [...read('CONTRIBUTING.md').matchAll(/^```ts\n( [^`]+)```/gm)].map(([, code]) => code as string)
+  t.same(
+    samples.map((code) => files.find((path) => read(`lib/${path}`).includes(code))),
+    ['protocol/contract/nodes.ts', 'control/manager/api/nodes.ts', 'control/client/nodes.ts'],
+  )
+})
+
+t.test('every test that stability.md names exists', async (t) => {
+  const cells = page('reference/stability').match(/(?<=\| )`[^|]+(?=\|$)/gm) ?? []
+  const names = cells.join().match(/[\w/-]+/g) ?? []
+  t.ok(names.length > 30)
+  for (const name of names) t.ok(existsSync(`${root}/test/${name}`) || existsSync(`${root}/test/${name}.test.ts`), name)
+})

@@ -1,0 +1,29 @@
+/**
+ * Tests that the packed skein package works under Vitest, using code samples extracted from the manual. `installProject` sets up
+ * the project from test/data/toolchains in a temporary directory.
+ */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { page } from '../../support/documents.js'
+import { installProject, run, slow } from './support.js'
+
+const dir = await installProject(t, 'vitest')
+const manual = readFileSync(new URL('../../../../docs/reference/calls.md', import.meta.url), 'utf8')
+const example = /```js\n([^`]+from 'vitest'[^`]+)```/.exec(manual)?.[1]
+writeFileSync(join(dir, 'manual.spec.mjs'), example as string)
+
+t.test('Vitest runs a peer and the example of the manual without any configuration', slow, async (t) => {
+  const report = await run(dir, [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json'], { TMPDIR: dir })
+  t.has(JSON.parse(report), { success: true, numPassedTests: 3 })
+})
+
+// `testDriver` is skein's conformance suite for task drivers. The guide's files hold a sample driver and the test that calls it.
+t.test("Vitest runs testDriver on the guide's driver", slow, async (t) => {
+  for (const [, name = '', code = ''] of page('guides/write-a-driver').matchAll(/^```js\n\/\/ (thread\S+)\n([\s\S]*?)^```$/gm))
+    writeFileSync(join(dir, name), code.replace("'node:test'", "'vitest'"))
+  const report = await run(dir, [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json', 'thread-driver'], {
+    TMPDIR: dir,
+  })
+  t.has(JSON.parse(report), { success: true, numPassedTests: 20 })
+})

@@ -1,0 +1,77 @@
+/**
+ * Sets up three systemd servers with `skein server add` of an earlier release, and upgrades them to this build under traffic.
+ * `visitor` sends HTTP requests, and the "ledger" stack keeps inserting rows into PostgreSQL. `skein` runs on the operator's
+ * machine (the "laptop"), and `servers.on(n, script)` runs as root on server hN.
+ */
+import { realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import t, { type Test } from 'tap'
+import { releaseLevel, releaseVersion } from '../../../../../lib/base/version.js'
+import { moverService } from '../../../../../lib/runtime/drivers/docker/labels.js'
+import { withoutPostgres } from '../../../../support/databases.js'
+import { type EarlierRelease, lacksRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
+import { eventually } from '../../../../support/engine.js'
+import { install } from '../../../../support/installation.js'
+import { bootServers, serversBlocker } from '../../../../support/servers.js'
+import { auditLedger, ledgerDeployOf, startLedger } from './ledger.js'
+import { deploy, deployShop, visitor } from './site.js'
+
+export function testUpgradeUnderTraffic(earlier: EarlierRelease): void {
+  const skip = serversBlocker() ?? (withoutPostgres || lacksRelease(earlier))
+  t.test(`an upgrade from ${earlier} fails no request, and loses no data`, { skip }, (t) => upgrade(t, earlier))
+}
+
+async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
+  const servers = await bootServers(3)
+  t.teardown(() => servers.stop())
+  const skein = async (line: string) => {
+    const { code, stdout, stderr } = await servers.skein(line.split(' '))
+    if (code !== 0) throw new Error(`skein ${line} exited with ${code}:\n${stderr}${stdout}`)
+    return stdout
+  }
+  const onAll = (script: string) => Promise.all([1, 2, 3].map((n) => servers.on(n, script)))
+  const versions = () => onAll('basename "$(readlink /opt/skein/current)" | cut -d- -f1')
+
+  const deployLedger = ledgerDeployOf(earlier)
+  const onLaptop = join(servers.home, 'skein')
+  const modules = realpathSync(join(onLaptop, 'node_modules'))
+  rmSync(onLaptop, { recursive: true })
+  unpack(releaseArchive(earlier), onLaptop)
+  symlinkSync(modules, join(onLaptop, 'node_modules'))
+  await skein(`server add admin@h1 admin@h2 admin@h3 --yes --ssh-config ${servers.sshConfig}`)
+  await servers.on(1, deploy)
+  await startLedger(servers, deployLedger)
+  await servers.on(3, 'cp -a "$(realpath /opt/skein/current)" /opt/earlier')
+  t.same(await versions(), Array(3).fill(earlier))
+  await eventually('the route works', () => onAll('curl -fsH Host:shop.test 127.0.0.1').catch(() => undefined))
+
+  // Ignore the short-lived helper containers that read volumes.
+  const containers = () => onAll(`docker ps --format '{{.ID}} {{.Names}}' | grep -v ' ${moverService}-' | sort`)
+  const before = await containers()
+  const visits = servers.start(['node', '-e', visitor])
+  t.teardown(() => void visits.stdin.end())
+  /** Replace the laptop's skein with this build, which the upgrade then sends to the servers. */
+  install(onLaptop)
+  await skein('server upgrade --yes')
+  // The feature level numbers the set of features that all managers support. `releaseLevel` is this build's.
+  await eventually('the level rises', async () => JSON.parse(await skein('level show --format json')).level === releaseLevel)
+  t.same(await versions(), Array(3).fill(releaseVersion))
+
+  await servers.on(1, `cd shop; ${deployShop}`)
+  await servers.on(1, deployLedger)
+  t.same(await containers(), before, 'neither the upgrade nor a deploy of the same files has replaced a container')
+
+  const downgrade = 'setpriv --reuid skein --regid skein --clear-groups node /opt/earlier/dist/npm/cli.js up --dir /var/lib/skein'
+  const output = await servers.on(3, `systemctl stop skein; ${downgrade} 2>&1; echo "exit $?"; systemctl start skein`)
+  t.match(output, new RegExp(`a newer release has used it; this one is ${earlier}.*exit 1$`, 's'))
+  await eventually('h3 is back', async () => (await servers.skein(['doctor', '--health'])).code === 0)
+
+  const ledger = await auditLedger(servers)
+  t.same(ledger.failed, [], `no insert has failed, and ${ledger.confirmed} were confirmed`)
+  t.equal(ledger.stored, ledger.confirmed)
+  visits.stdin.end()
+  const { served, failed } = JSON.parse(await text(visits.stdout))
+  t.same(failed, [], `no request has failed, and ${served} were served`)
+  t.ok(served > 0)
+}

@@ -1,0 +1,96 @@
+/** Tests the client's warnings and errors for mistaken options, such as a number in place of the options object. */
+import t from 'tap'
+import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
+import { transactionBytesMax } from '../../../../lib/model/apps/kv.js'
+import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
+import { clusterOver } from '../../../support/cluster-over.js'
+
+const code = 'ERR_SKEIN_INVALID_OPTION'
+const spec = { name: 'web', task: { command: ['run'] } }
+
+/** A client over a fake manager. It records the RPC methods that it sends and the warnings that it logs. */
+function open() {
+  const [sent, warnings]: [string[], string[]] = [[], []]
+  const caller = {
+    async call(method: string) {
+      sent.push(method)
+      return { id: 'id-web', version: 1, spec }
+    },
+    stream: (method: string) => void sent.push(method),
+  } as unknown as ControlCaller
+  const cluster = clusterOver(caller, new ManualClock(), { warn: (_, message) => void warnings.push(message) })
+  return { ...cluster, sent, warnings }
+}
+
+t.test('a call proceeds with a number as its options, and warns once', async (t) => {
+  const { kv, nodes, services, tasks, watch, follow, sent, warnings } = open()
+  const number = 5 as never
+  const calls = [
+    ['kv.put', 'ttlMs', () => kv.put('k', 'v', number)],
+    ['kv.delete', 'ifVersion', () => kv.delete('k', number)],
+    ['kv.increment', 'ttlMs', () => kv.increment('k', 1, number)],
+    ['kv.watch', 'since', () => kv.watch('k', number)],
+    ['services.hold', 'forMs', () => services.hold('web', number)],
+    ['services.rollback', 'to', () => services.rollback('web', number)],
+    ['nodes.drain', 'timeoutMs', () => nodes.drain('w1', number)],
+    ['services.converge', 'timeoutMs', () => void services.converge('web', number)],
+    ['services.logs', 'tail', () => services.logs('web', number)],
+    ['tasks.logs', 'tail', () => tasks.logs('web.1', number)],
+    ['watch', 'since', () => watch(number)],
+    ['follow', 'timeoutMs', () => follow([], number)],
+  ] as const
+  for (const [name, option, call] of calls) {
+    await call()
+    await call()
+    const message = `${name}: expected its options as an object, got 5; did you mean { ${option}: 5 }? The number is ignored.`
+    t.same(warnings.splice(0), [message])
+  }
+  t.same(sent.slice(0, 4), ['kv.put', 'kv.put', 'kv.delete', 'kv.delete'])
+})
+
+t.test('the index that Array.map passes as a second argument causes no warning', async (t) => {
+  const { kv, nodes, services, warnings } = open()
+  for (const call of [kv.delete, nodes.drain, services.logs, services.get])
+    await Promise.all(['a', 'b'].map(call as (name: string) => Promise<unknown>))
+  t.same(warnings, [])
+})
+
+t.test('a truthy wait that is not true causes a warning in every call that can wait', async (t) => {
+  const { services, nodes, warnings } = open()
+  const calls: Record<string, (o: object) => Promise<unknown>> = {
+    'services.create': (o) => services.create(spec, o),
+    'services.ensure': (o) => services.ensure(spec, o),
+    'services.remove': (o) => services.remove('web', o),
+    'services.replace': (o) => services.replace('web', spec, 1, o),
+    'services.update': (o) => services.update('web', (same) => same, o),
+    'services.scale': (o) => services.scale('web', 1, o),
+    'services.restart': (o) => services.restart('web', o),
+    'services.rollback': (o) => services.rollback('web', o),
+    'services.resumeRollout': (o) => services.resumeRollout('web', o),
+    'nodes.drain': (o) => nodes.drain('w1', o),
+  }
+  for (const [name, call] of Object.entries(calls)) {
+    for (const wait of [false, undefined, null, 0, 'yes', 1]) await call({ wait })
+    t.same(warnings.splice(0), [`${name}: wait: expected true or false, got 'yes'; the call does not wait`])
+  }
+})
+
+t.test('an error names the public call and its own option, not the underlying RPC method', async (t) => {
+  const { kv, services, sent } = open()
+  const rejection = (call: string, option: string) => ({ code, message: new RegExp(`^${call}: ${option}: `), detail: { option } })
+  for (const ttlMs of [0, -1, -0.5, '5', null, Number.POSITIVE_INFINITY])
+    await t.rejects(kv.put('k', 'v', { ttlMs: ttlMs as number }), rejection('kv.put', 'ttlMs'))
+  await t.rejects(kv.put('k', 'v', { ephemeral: 'yes' as never }), rejection('kv.put', 'ephemeral'))
+  await t.rejects(kv.put('k', 'v', { ttlMs: 1, ifVersion: -1 }), rejection('kv.put', 'ifVersion'))
+  await t.rejects(kv.put(1 as never, 'v', { ttlMs: 1 }), rejection('kv.put', 'key'))
+  await t.rejects(kv.put('k', undefined as never, { ttlMs: 1 }), rejection('kv.put', 'value'))
+  await t.rejects(kv.put('k', new Uint8Array(transactionBytesMax), { ttlMs: 1 }), {
+    code: 'ERR_SKEIN_TOO_LARGE',
+    message: /^kv.put: /,
+  })
+  await t.rejects(services.hold('web', { forMs: -1 }), rejection('services.hold', 'forMs'))
+  await t.rejects(services.rollback('web', { to: -1 }), rejection('services.rollback', 'to'))
+  t.throws(() => kv.watch('k', { since: 'absent' as never }), rejection('kv.watch', 'since'))
+  t.throws(() => services.logs('web', { tail: -1 }), rejection('services.logs', 'tail'))
+  t.same(sent, [])
+})

@@ -1,0 +1,79 @@
+/**
+ * Tests how a manager reads and searches the logs that nodes have retained, including those of tasks that are no longer in the
+ * store ("gone").
+ */
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import { SkeinError } from '../../../../../../lib/base/errors.js'
+import { type LogDeps, retainedLogs } from '../../../../../../lib/control/manager/api/logs/retained-logs.js'
+import type { Task } from '../../../../../../lib/model/tasks/task.js'
+import type { LogRequest, NodeLine } from '../../../../../../lib/protocol/contract/insight/logs.js'
+
+const service = 'service00001'
+const line = (slot: number, atMs: number, text: string): NodeLine => ({
+  task: `${service}.${slot}.1`,
+  stream: 'stdout',
+  at: new Date(atMs),
+  text,
+})
+/** A marker that starts a node's response and carries the node's current time. */
+const begin: NodeLine = { mark: 'begin', stream: 'stderr', at: new Date(100), text: '' }
+
+/**
+ * Reads from five fake nodes: `good` has a current task, `former` only the logs of a gone task, `older` runs a release that
+ * cannot search, `hung` never responds, and `down` is down. Timeouts fire as soon as the responsive nodes have responded.
+ */
+async function read(request: Partial<LogRequest>): Promise<string[]> {
+  const nodes = ['good', 'former', 'older', 'hung', 'down'].map((id) => ({ id, name: id, state: id === 'down' ? id : 'ready' }))
+  const tasks = ['good', 'older'].map((node, n) => ({ service, slot: n + 1, generation: 1, node, handle: n }) as Task)
+  const view = { nodes: () => nodes, node: (id: string) => ({ name: id }), taskById: () => tasks[0] }
+  const deps = {
+    store: { view: () => view, onChange: () => () => {} },
+    clock: {
+      wallMs: () => 50,
+      after(_delayMs: number, action: () => void) {
+        let isCancelled = false
+        void setImmediate().then(() => isCancelled || action())
+        return () => {
+          isCancelled = true
+        }
+      },
+    },
+    // With `kept`, a request asks for all of the service's logs that the node has retained. Without it, it reads one task.
+    async *agentLogs(node: string, _id: string, { kept, sinceMs }: LogRequest): AsyncGenerator<NodeLine> {
+      if (kept === undefined) return yield line(0, 200, `task on ${node} since ${sinceMs}`)
+      if (node === 'older') throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'kept' })
+      if (node === 'hung') await new Promise(() => {})
+      yield begin
+      if (node === 'good')
+        yield* [line(1, 1, 'listed'), line(7, 2, 'gone'), { ...line(1, 5, 'foreign'), task: 'service00002.1.1' }]
+      else yield line(8, 3, 'gone later')
+    },
+  } as unknown as LogDeps
+  const found: string[] = []
+  const scope = { service, kept: {}, tasks: () => tasks }
+  for await (const { notice, node, text } of retainedLogs(deps, scope, { follow: false, ...request }, undefined)) {
+    found.push(notice === undefined ? text : `${notice} ${node}: ${text}`)
+    if (request.follow && text.startsWith('task on')) break
+  }
+  return found
+}
+
+const unanswered = [
+  'unanswered older: [skein] older runs an earlier release, which cannot search; upgrade it',
+  'unanswered hung: [skein] hung did not respond: it took over 5 s',
+  'unanswered down: [skein] down did not respond: the node is down',
+]
+
+t.test('a search queries every node, and names those that did not respond', async (t) => {
+  t.same(await read({ grep: 'e' }), ['listed', 'gone', 'gone later', ...unanswered])
+  t.same(await read({ grep: 'e', tail: 1 }), ['gone later', ...unanswered])
+})
+
+t.test('a plain read includes nodes of an earlier release, and all gone tasks share one tail limit', async (t) => {
+  t.same(await read({ tail: 1 }), ['listed', 'gone later', 'task on older since undefined'])
+})
+
+t.test('a followed search continues from the time of each node’s response', async (t) => {
+  t.same(await read({ grep: 'e', tail: 1, follow: true }), ['gone later', ...unanswered, 'task on good since 100'])
+})

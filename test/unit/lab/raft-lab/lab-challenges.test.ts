@@ -1,0 +1,85 @@
+/**
+ * Tests `checkLink`, which grades a student's answer to a challenge in the Raft lab, a browser simulator. The answer is a URL
+ * with a script of `TIME_MS:ACTION:SERVER` steps, which is replayed. `off=` lists the Raft rules that the challenge disables.
+ */
+import t from 'tap'
+import { challenges } from '../../../../lib/lab/raft-lab/challenges.js'
+import { checkLink } from '../../../../lib/lab/raft-lab/check-link.js'
+import { parseLink } from '../../../../lib/lab/raft-lab/link.js'
+import { Timeline } from '../../../../lib/lab/raft-lab/timeline.js'
+
+/**
+ * A solving script for each challenge. `split` partitions the listed servers from the rest, `cut` disconnects two servers, and
+ * `block` only one direction. `timeout` starts an election, `propose` is a client's write, and `wipe` erases a disk.
+ */
+const solutions: Record<string, string> = {
+  'two-leaders': '400:split:1,400:timeout:2',
+  'overwrite-a-write': '400:split:1:2,400:propose:1,500:timeout:3,900:heal',
+  'lose-a-commit': '400:crash:3,400:propose:1,700:restart:3,700:timeout:3',
+  'split-brain': '400:timeout:2,400:timeout:3',
+  'stale-read': '400:split:1,400:timeout:2,700:propose:2,1000:read:1',
+  'forgetful-disk': '400:split:1,400:wipe:2,400:wipe:3,400:timeout:2',
+  'two-majorities': '1200:promote:4,1200:promote:5,1280:block:1:2,1280:block:1:3,1500:split:2:3,1600:timeout:2,1800:timeout:4',
+  'figure-8':
+    '900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:restart:5,1850:timeout:5,2050:timeout:5',
+}
+
+/** The challenge's own link, with `script` appended to its fixed opening steps. */
+function linkOf(id: string, script = solutions[id]!): string {
+  const { link } = challenges.find((each) => each.id === id)!
+  return `http://127.0.0.1:7238/${link.replace(/script=[^&]*/, `$&,${script}`)}&challenge=${id}`
+}
+
+t.test('each challenge has a solution, and is not solved by waiting', async (t) => {
+  for (const { id, link } of challenges) {
+    t.equal(checkLink(linkOf(id)).outcome, 'solved', id)
+    t.equal(checkLink(linkOf(id, '')).outcome, 'unsolved', id)
+    const withRules = new Timeline({ ...parseLink(new URL(linkOf(id)).hash), off: [], atMs: 4000 })
+    if (link.includes('off=')) t.same(withRules.cluster.violations, [], `${id} needs its rule off`)
+  }
+  t.same(checkLink(linkOf('lose-a-commit')), {
+    outcome: 'solved',
+    reason: 'Solved at 0.82 s with 4 of 6 actions. S3 leads term 2 without committed entry 2 (x=1).',
+    challenge: { id: 'lose-a-commit', title: 'Lose a committed entry in six actions', actionsMax: 6 },
+    actions: 4,
+    solvedAtMs: 820,
+  })
+})
+
+t.test('an edited link does not pass', async (t) => {
+  const good = linkOf('lose-a-commit')
+  const own = (script: string) => linkOf('lose-a-commit', script)
+  for (const [link, reason] of [
+    [`${own('')}&solved=1&broken=Leader+Completeness&actions=1`, 'goal is not met'],
+    [good.replace('off=up-to-date', 'off=up-to-date,majority'), 'played with off=up-to-date'],
+    [good.replace('servers=3', 'servers=4'), 'played with servers=3'],
+    [good.replace('seed=1', 'seed=2'), 'played with seed=1'],
+    [`${good}&prevote=1`, 'played with prevote=0'],
+    [good.replace('0:hold,', ''), "keep the challenge's opening"],
+    [good.replace('400:crash', '10:crash'), 'begin at 0.40 s'],
+    [own('400:split:1,400:wipe:2,400:wipe:3,400:timeout:2,400:timeout:2'), 'does not allow the action "wipe"'],
+    [own(`${solutions['lose-a-commit']},900:heal,900:heal,900:heal`), 'has 7 actions, and the challenge allows 6'],
+    [own('400:crash:3,400:propose:1,700:restart:3,30000:timeout:3').replace('at=400', 'at=120000'), 'not met by 30.00 s'],
+    [good.replace('challenge=lose-a-commit', 'challenge=figure-8'), 'played with servers=5'],
+  ] as const)
+    t.match(checkLink(link), { outcome: 'unsolved', reason }, reason)
+  t.equal(checkLink(linkOf('two-leaders'), undefined, 'lose-a-commit').outcome, 'unsolved', 'the assigned challenge counts')
+})
+
+t.test('a link is found inside surrounding text', async (t) => {
+  const link = linkOf('lose-a-commit')
+  for (const text of [`${link}\nS3 wins. It lacks x=1.`, `# Answer #1\nSee [my run](${link}).`, `It is ${link}. S3 wins.`])
+    t.equal(checkLink(text).outcome, 'solved', text)
+})
+
+t.test('a text without a valid challenge link is refused with the reason', async (t) => {
+  for (const [link, reason] of [
+    ['', 'names no challenge'],
+    ['http://127.0.0.1:7238/#seed=1', 'names no challenge'],
+    ['#challenge=constructor', 'no challenge "constructor"'],
+    ['#challenge=two-leaders&script=0:eval:1', 'expected TIME:VERB'],
+    [`#challenge=two-leaders&script=${'0:heal,'.repeat(501)}`, 'at most 500 actions'],
+    [`#${'&'.repeat(10_000_000)}`, 'at most 65536 characters'],
+  ] as const)
+    t.match(checkLink(link), { outcome: 'invalid', reason }, reason)
+})

@@ -1,0 +1,102 @@
+/**
+ * Tests the order of the steps in a release (one deploy of a stack). A route should move to another service only once that
+ * service works, a volume's next user starts only after the previous one has stopped, and pruning waits until all services work.
+ *
+ * There are two plans. Normally the leader runs the steps, and two services may declare one route (`sharesAddresses`): the old
+ * one keeps it until a `serve` step. With older managers the client runs them, and only one service may declare a route. There,
+ * `switch` moves it to the new service in one command, or `yield` first removes it from the old one.
+ * `write` creates or updates a service, `prove` waits until all services work, and `wait` waits for the previous step to take
+ * effect.
+ */
+import { ok } from 'node:assert'
+import t from 'tap'
+import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
+import { sharedVolumeWarnings } from '../../../../lib/model/stacks/release-conflicts.js'
+import { ReleasePlanner } from '../../../../lib/model/stacks/release-planner.js'
+import type { IntendedService, ReleaseStep } from '../../../../lib/model/stacks/release-run.js'
+import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
+
+type ServicesByName = Record<string, Partial<ServiceSpec>>
+
+const routesAt = (...paths: string[]) => ({ routes: paths.map((path) => ({ host: 'shop.test', path })) })
+const mounting = (labels = {}) =>
+  ({ task: { image: 'db', mounts: [{ type: 'volume', source: 'data', target: '/data', labels }] } }) as const
+const data = mounting()
+const outline = (steps: readonly ReleaseStep[]): string =>
+  steps.flatMap((step) => ('name' in step ? `${step.type} ${step.name}` : /note|end/.test(step.type) ? [] : step.type)).join(', ')
+
+function plannerOf(before: ServicesByName, after: ServicesByName, sharesAddresses: boolean): ReleasePlanner {
+  const services = Object.keys({ ...after, ...before }).map((name): IntendedService => {
+    const [was, spec] = [before[name], after[name]].map((each) => each && { name, task: { image: 'app' }, ...each })
+    const ports = (was && resolveServiceSpec(was).resolved.ports) ?? []
+    const found = was && { id: name, version: 1, specVersion: 1, spec: was, ports, replicas: 1, isRolling: false }
+    return { name, action: spec ? 'write' : 'prune', ...(spec && { spec }), ...(found && { found }) }
+  })
+  return new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses })
+}
+
+/**
+ * Columns: the services before and after the deploy, the leader's steps, and the client's steps if they differ. The rows:
+ * 1. Nothing moves.
+ * 2. b replaces a, and takes its route.
+ * 3. b takes /api, which a's wider route has served. Only the leader treats that as a move.
+ * 4. b takes the route but depends on a, so a must be updated first.
+ * 5. b replaces a, and takes its volume.
+ * 6. The same, but a is global and cannot be scaled to zero, so it is removed first.
+ * 7. a stays, and passes its volume to b.
+ * 8. Both are pruned, the dependent service first.
+ */
+const table: readonly (readonly [ServicesByName, ServicesByName, string, string?])[] = [
+  [{ a: routesAt('/') }, { a: routesAt('/') }, 'write a'],
+  [
+    { a: routesAt('/') },
+    { b: routesAt('/') },
+    'write b, prove, serve b, remove a',
+    'write b, prove, switch b, remove a, write b',
+  ],
+  [{ a: routesAt('/') }, { a: routesAt('/'), b: routesAt('/api') }, 'write b, prove, serve b, write a', 'write a, write b'],
+  [{ a: routesAt('/') }, { a: {}, b: { ...routesAt('/'), dependsOn: ['a'] } }, 'write a, write b', 'yield a, write a, write b'],
+  [{ a: data }, { b: data }, 'stop a, wait, write b, prove, remove a'],
+  [{ a: { ...data, mode: 'global' } }, { b: data }, 'remove a, wait, write b, prove'],
+  [{ a: data }, { b: data, a: {} }, 'write a, wait, write b'],
+  [{ a: {}, b: { dependsOn: ['a'] } }, {}, 'prove, remove b, wait, remove a'],
+]
+
+t.test('the leader and the client each get the expected steps', async (t) => {
+  for (const [before, after, leader, client = leader] of table)
+    t.strictSame(
+      [true, false].map((shares) => outline(plannerOf(before, after, shares).steps())),
+      [leader, client],
+    )
+})
+
+t.test(
+  'wherever a release fails, nothing is pruned, and a stopped service starts only after its successor has gone',
+  async () => {
+    for (const [before, after] of table) {
+      const planner = plannerOf(before, after, true)
+      const steps = planner.steps()
+      for (const failed of steps.keys()) {
+        const results = steps.slice(0, failed).map(() => ({ service: { id: '', specVersion: 1 } }))
+        const failure = { at: failed, error: { code: '', message: '', detail: {} }, verdicts: [] }
+        const [done, restoring] = [
+          outline(steps.slice(0, failed + 1)),
+          outline(planner.restoringSteps({ steps, results }, failure)),
+        ]
+        // Recovery is needed only if a was stopped to free its volume, and b has not been proven to work.
+        const isTakeoverUnfinished = /^(stop|remove) a/.test(done) && !outline(steps.slice(0, failed)).includes('prove')
+        const expected = isTakeoverUnfinished ? `${done.includes('write b') ? 'remove b, wait, ' : ''}restart a` : ''
+        ok(restoring === expected, `${done}: ${restoring}`)
+      }
+    }
+  },
+)
+
+t.test('a volume that two stacks define gets a warning, unless it is external', async (t) => {
+  const own = (stack: string) => ({ name: `${stack}_db`, labels: { [stackLabel]: stack }, ...mounting({ [stackLabel]: stack }) })
+  const existing = [{ spec: own('prod') }]
+  t.match(sharedVolumeWarnings('preview', [own('preview')], existing), [/volume data .* prod_db of stack prod/])
+  t.strictSame(sharedVolumeWarnings('preview', [{ ...own('preview'), ...data }], existing), [])
+  t.strictSame(sharedVolumeWarnings('prod', [own('prod')], existing), [])
+})

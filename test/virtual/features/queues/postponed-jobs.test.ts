@@ -1,0 +1,46 @@
+/** Tests that a handler can put its job off with `RetryLaterError`. `pass(ms)` advances virtual time. */
+import t from 'tap'
+import { createQueue, RetryLaterError } from '../../../../lib/features/queues/index.js'
+import { makeFoundingToken, type Peer } from '../../../../lib/index.js'
+import { holdLabel } from '../../../../lib/model/level.js'
+import { clock, eventually, freePorts, pass, startPeer } from '../../support.js'
+
+t.test('a job is put off for the given time, uses no attempt, and keeps its place in its group', async (t) => {
+  const queue = createQueue<string, string>(await startPeer(t, {}), 'calls')
+  const [runs, failures] = [[] as string[], [] as unknown[]]
+  const beganMs = clock.now()
+  queue.work(
+    (job) => {
+      runs.push(`${job.data} at ${Math.round((clock.now() - beganMs) / 10_000) * 10} s`)
+      job.log(`run ${job.attempt}`)
+      job.commit([], [{ key: 'commits', increment: 1 }])
+      if (job.data === 'first' && job.attempt < 3) throw new RetryLaterError({ delayMs: 30_000 })
+      return job.data
+    },
+    { onFailed: (error) => void failures.push(error) },
+  )
+  const options = { attemptsMax: 1, group: 'api' }
+  const [first, second] = [await queue.add('first', options), await queue.add('second', options)]
+  await pass(10_000)
+  t.match(await queue.get(first.id), { state: 'delayed', errors: { length: 0 } })
+  t.equal(await second.result(), 'second')
+  t.strictSame(runs, ['first at 0 s', 'first at 30 s', 'first at 60 s', 'second at 60 s'])
+  t.strictSame(failures, [])
+  t.match(await queue.status(), { totals: { failed: 0, completed: 2 } })
+})
+
+t.test('a wrong delay is refused by name', async (t) => {
+  for (const options of [undefined, 30_000, { delayMs: Number.NaN }, { delayMs: '30' }, { delay: 1 }])
+    t.throws(() => new RetryLaterError(options as never), { code: 'ERR_SKEIN_INVALID_OPTION', message: /delayMs/ })
+  t.equal(new RetryLaterError({ delayMs: -5 }).delayMs, 0, 'a time in the past means now')
+})
+
+t.test('below feature level 10, the attempt fails and names the level', async (t) => {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '9' } }
+  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
+  await eventually('the level is 9', async () => (await peer.clusterStatus()).level === 9)
+  const queue = createQueue(peer, 'calls')
+  queue.work(() => Promise.reject(new RetryLaterError({ delayMs: 1_000 })))
+  await t.rejects((await queue.add(null, { attemptsMax: 1 })).result(), /needs feature level 10/)
+})
