@@ -8,12 +8,13 @@ import { endAllContained, startContained } from './test/contained.mjs'
 import { chosenDockerd, installedEngine } from './test/engines.mjs'
 import { environmentOf } from './test/inputs.mjs'
 import { installNode } from './test/node-versions.mjs'
-import { planOf } from './test/plan.mjs'
+import { batchOf, computes, isSolitary, runsOnEachNode, splitByEngine } from './test/placement.mjs'
+import { namesOf, planOf } from './test/plan.mjs'
 import { Progress } from './test/progress.mjs'
 import { Record } from './test/record.mjs'
 import { Results } from './test/results.mjs'
 import { inOrder, runTogether } from './test/schedule.mjs'
-import { batchOf, computes, isInSuite, onEachNode, solitary, splitByEngine } from './test/suites.mjs'
+import { isInSuite } from './test/suites.mjs'
 import { runTapFiles } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -37,8 +38,7 @@ const records = { committed: join('scripts', 'test', 'record.tsv'), local: join(
 /** At most two: a container may have fewer processors than it sees, and clusters in real time disturb each other. */
 const processors = Math.min(2, availableParallelism())
 
-const allNames = listNames()
-const plan = readPlan()
+const { allNames, plan } = readPlan()
 const record = new Record([records.committed, records.local])
 const results = plan.suite.includes('release') ? new Results(root) : undefined
 if (plan.fresh) results?.clear()
@@ -78,10 +78,9 @@ process.exit(failed === 0 ? 0 : 1)
 
 async function runTests() {
   const { names, fullSuites } = plan
-  const isSolitary = (name) => solitary.includes(batchOf(name))
   const runs = runsByEngine()
   const jobsOf = (isWanted) => runs.flatMap(({ names, ...options }) => testJobs(names.filter(isWanted), options))
-  const portable = names.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
+  const portable = names.filter(runsOnEachNode)
   const checks = [...new Set(fullSuites.flatMap((suite) => checksOf[suite] ?? []))]
   const jobs = [
     // The failures of checks should show early.
@@ -218,20 +217,16 @@ function report(failureText) {
 
 /** A file that takes longer hangs. Each limit is several times what the longest such file takes on a busy machine. */
 function limitMsOf(name) {
-  if (isInSuite('release', name)) return solitary.includes(name) ? 3_600_000 : 1_800_000
+  if (isInSuite('release', name)) return isSolitary(name) ? 3_600_000 : 1_800_000
   return isInSuite('main', name) ? 240_000 : 900_000
-}
-
-/** Lists the sources, because dist/ still holds the files that were moved or removed since an earlier build. */
-function listNames() {
-  const paths = readdirSync('test', { recursive: true }).filter((path) => path.endsWith('.test.ts'))
-  return paths.map((path) => path.replaceAll('\\', '/').replace(/\.test\.ts$/, '')).sort()
 }
 
 function readPlan() {
   const args = process.argv.slice(2).map((each) => (isAbsolute(each) ? relative(root, each) : each))
   try {
-    return planOf(args, allNames)
+    // These are the sources, because dist/ still holds the files that were moved or removed since an earlier build.
+    const allNames = namesOf(readdirSync('test', { recursive: true }))
+    return { allNames, plan: planOf(args, allNames) }
   } catch ({ message }) {
     console.error(message)
     process.exit(1)

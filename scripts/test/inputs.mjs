@@ -7,7 +7,7 @@ import { chosenDockerd } from './engines.mjs'
 
 /** Git pathspecs. The documents count, because tests run their recipes and build the site. The times only order the files. */
 const sources = [
-  ...['lib', 'test', 'test-deps', 'scripts', 'bench', 'examples', 'monitoring', 'docs', 'site', 'screenshots'],
+  ...['lib', 'test', 'test-deps', 'scripts', 'bench', 'examples', 'monitoring', 'docs', 'contributing', 'site', 'screenshots'],
   ...['package*.json', 'tsconfig*.json', '*.md', ':!scripts/test/record.tsv'],
 ]
 const variableName = /^(SKEIN_.*|TAP_.*|NODE_OPTIONS|NODE_ENV|DOCKER_HOST|SERVERS|CHROMIUM|NAMES_CUTS)$/

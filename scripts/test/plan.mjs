@@ -1,12 +1,11 @@
-// Turns the runner's command line into what it runs. CONTRIBUTING.md describes the flags.
+// Turns the runner's command line into what it runs. test/README.md describes the flags.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { filesOf, partsOf } from './parts.mjs'
-import { isInSuite, moreSeeds, suites, tiers } from './suites.mjs'
+import { isInSuite, suiteOf, suites, tiers } from './suites.mjs'
 
 const options = {
-  'all-seeds': { type: 'boolean' },
   engine: { type: 'string' },
   fresh: { type: 'boolean' },
   'may-skip': { type: 'string', default: '' },
@@ -17,6 +16,19 @@ const options = {
 }
 
 /**
+ * The names of the test files among these paths below test/.
+ * @throws an error for the user, if a file looks like a test but no suite would run it
+ */
+export function namesOf(paths) {
+  const tests = paths.map((path) => path.replaceAll('\\', '/')).filter((path) => !path.startsWith('data/'))
+  const misnamed = tests.find((path) => /\.(test|spec)\.(\w+\.)?[cm]?[jt]sx?$/.test(path) && !path.endsWith('.test.ts'))
+  if (misnamed !== undefined) throw new Error(`test/${misnamed} is in no suite. The name of a test file ends in .test.ts.`)
+  const names = tests.flatMap((path) => /^(.*)\.test\.ts$/.exec(path)?.[1] ?? [])
+  for (const name of names) suiteOf(name)
+  return names.sort()
+}
+
+/**
  * Returns the flags' values, the `names` of the files to run, and the `fullSuites` that run, with their checks.
  * @throws an error whose message is for the user
  */
@@ -24,8 +36,7 @@ export function planOf(args, allNames) {
   const { positionals: parts, values } = parseArgs({ args, options, allowPositionals: true })
   const unknown = values.suite.find((each) => !suites.includes(each))
   if (unknown !== undefined) throw new Error(`--suite: expected one of ${suites.join(', ')}, got ${unknown}`)
-  const namesIn = (some) =>
-    allNames.filter((name) => some.some((suite) => isInSuite(suite, name)) || (values['all-seeds'] && moreSeeds.includes(name)))
+  const namesIn = (some) => allNames.filter((name) => some.some((suite) => isInSuite(suite, name)))
   const givenOr = (usual) => (values.suite.length > 0 ? values.suite : usual)
   const engine = values.engine && resolve(values.engine)
   if (engine !== undefined && !existsSync(join(engine, 'dockerd')))

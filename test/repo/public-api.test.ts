@@ -15,7 +15,7 @@ const { checkBuild, checkTypes, openWithRecord } = await load('check')
 const program = openWithRecord()
 
 t.test('this build is compatible with the recorded release', async (t) => {
-  t.same(await checkBuild(program), [], 'see "Keep the API compatible" in CONTRIBUTING.md')
+  t.same(await checkBuild(program), [], 'see "Keep the API compatible" in contributing/conventions.md')
 })
 
 t.test('in the real declarations, the check finds each break and allows each addition', async (t) => {

@@ -5,10 +5,13 @@ import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url))
 
-/** Paths from the root. A new page at the root or under docs/ is checked without being listed anywhere. */
+/** Paths from the root. A new page at the root, in docs/ or in contributing/ is checked without being listed anywhere. */
 export const documents = [
   ...readdirSync(root),
-  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map((name) => `docs/${name}`),
+  ...['docs', 'contributing'].flatMap((dir) =>
+    readdirSync(join(root, dir), { recursive: true, encoding: 'utf8' }).map((name) => `${dir}/${name}`),
+  ),
+  'test/README.md',
   'bench/RESULTS.md',
 ].filter((path) => path.endsWith('.md'))
 

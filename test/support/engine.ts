@@ -102,8 +102,8 @@ export class Lab {
   }
 
   /**
-   * An engine for the files that scripts/test/suites.mjs runs in one process. It has busybox, and no container, volume or network
-   * of an earlier file. The `far` engine is on a machine of its own, and has the very same image.
+   * An engine for the files that share a process (scripts/test/placement.mjs). It has busybox, and no container, volume or
+   * network of an earlier file. The `far` engine is on a machine of its own, and has the very same image.
    */
   async sharedEngine(location: 'here' | 'far' = 'here'): Promise<TestEngine> {
     const engine = await this.#sharedAt(location)

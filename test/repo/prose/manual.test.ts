@@ -76,7 +76,7 @@ t.test('limits.md matches the limits in the code', async (t) => {
 
 t.test('every source file that the design documents name exists', async (t) => {
   const text = documents
-    .filter((path) => /^(ARCHITECTURE|CONTRIBUTING|DEPENDENCIES|docs\/concepts\/(decisions|internals))/.test(path))
+    .filter((path) => /^(ARCHITECTURE|CONTRIBUTING|DEPENDENCIES|contributing|docs\/concepts\/(decisions|internals))/.test(path))
     .map(read)
     .join('\n')
   const named = [...text.matchAll(/`(?!(?:lib|test|examples|skein|scripts)\/)([a-z-]+(?:\/[a-z-]+)+)(?:\.ts)?`/g)].map(
@@ -139,26 +139,29 @@ t.test('each feature that stability.md lists as a preview is marked as one in it
 
 t.test('the READMEs of examples/ and test/ list exactly the entries of their folders', async (t) => {
   for (const dir of ['examples', 'test']) {
-    const listed = read(`${dir}/README.md`).match(/(?<=^\| [[`])[\w.-]+/gm) ?? []
+    const listed =
+      read(`${dir}/README.md`)
+        .split('Below the first five')[0]
+        ?.match(/(?<=^\| [[`])[\w.-]+/gm) ?? []
     const present = readdirSync(join(root, dir)).filter((name) => name !== 'README.md' && !name.startsWith('.'))
     t.strictSame(listed.toSorted(), present.toSorted(), `${dir}/README.md`)
   }
 })
 
-t.test('the example method in CONTRIBUTING.md appears verbatim in exactly three source files', async (t) => {
+t.test('the example method in extending.md appears verbatim in exactly three source files', async (t) => {
   const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
   const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
   t.same(files.toSorted(), ['control/client/nodes.ts', 'control/manager/api/nodes.ts', 'protocol/contract/nodes.ts'])
-  const samples = [...read('CONTRIBUTING.md').matchAll(/^```ts\n( [^`]+)```/gm)].map(([, code]) => code as string)
+  const samples = [...read('contributing/extending.md').matchAll(/^```ts\n( [^`]+)```/gm)].map(([, code]) => code as string)
   t.same(
     samples.map((code) => files.find((path) => read(`lib/${path}`).includes(code))),
     ['protocol/contract/nodes.ts', 'control/manager/api/nodes.ts', 'control/client/nodes.ts'],
   )
 })
 
-t.test('every test that stability.md names exists', async (t) => {
-  const cells = page('reference/stability').match(/(?<=\| )`[^|]+(?=\|$)/gm) ?? []
-  const names = cells.join().match(/[\w/-]+/g) ?? []
+t.test('every test that stability.md relies on exists', async (t) => {
+  const [, table = ''] = read('test/README.md').split('## The main tests of each feature')
+  const names = table.match(/(?<=[|,] `)[\w./-]+(?=`)/g) ?? []
   t.ok(names.length > 30)
   for (const name of names) t.ok(existsSync(`${root}/test/${name}`) || existsSync(`${root}/test/${name}.test.ts`), name)
 })

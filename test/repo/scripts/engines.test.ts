@@ -6,10 +6,9 @@ import { root } from '../../support/documents.js'
 import { createProject } from './project.js'
 
 const load = (name: string) => import(new URL(`../../../../scripts/test/${name}.mjs`, import.meta.url).href)
-const [{ planOf }, { isContainerTest, splitByEngine }] = await Promise.all(['plan', 'suites'].map(load))
+const [{ namesOf, planOf }, { isContainerTest, splitByEngine }] = await Promise.all(['plan', 'placement'].map(load))
 
-const paths = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-const all = paths.flatMap((path) => /^(.*)\.test\.ts$/.exec(path)?.[1] ?? []).sort()
+const all: string[] = namesOf(readdirSync(join(root, 'test'), { recursive: true }))
 
 t.test('the list of container tests names exactly the system tests that start an engine', async (t) => {
   const system = all.filter((name) => name.startsWith('system/'))
@@ -20,14 +19,20 @@ t.test('the list of container tests names exactly the system tests that start an
 })
 
 t.test('only the release suite uses the installed engine, and it repeats the container tests of CI there', async (t) => {
-  const names = ['drill/drill', 'system/bash', 'system/engine/builds', 'system/engine/image-pins', 'system/engine/off-site']
+  const names = [
+    'system/drill.release',
+    'system/frontends/cli/bash',
+    'system/features/images/builds',
+    'system/features/images/image-pins.release',
+    'system/features/backup/off-site.release',
+  ]
   const [drill, bash, builds, pins, offSite] = names
   // Columns: a command line, the files that get the newest engine or none, and the files that get the installed one.
   for (const [line, usual, installed] of [
     ['--suite system', [bash, builds], []],
-    ['test/system/engine/off-site.test.ts', [offSite], []],
+    [`test/${offSite}.test.ts`, [offSite], []],
     ['--suite release', [drill, pins], [builds, pins, offSite]],
-    ['--suite release test/system/engine/builds.test.ts', [], [builds]],
+    [`--suite release test/${builds}.test.ts`, [], [builds]],
     ['--suite release --suite system', [drill, bash, builds, pins], [builds, pins, offSite]],
   ] as const)
     t.strictSame(splitByEngine(planOf(line.split(' '), names), names), { usual, installed }, line)
@@ -44,17 +49,17 @@ t.test('a release run starts each file with its engine, and a replay names that 
   t.teardown(() => {
     process.env.PATH = PATH
   })
-  for (const name of ['builds', 'image-pins'])
-    writeTest(`system/engine/${name}`, `t.test('a', async (t) => t.fail(process.env.SKEIN_TEST_DOCKERD))`)
+  for (const name of ['builds', 'image-pins.release'])
+    writeTest(`system/features/images/${name}`, `t.test('a', async (t) => t.fail(process.env.SKEIN_TEST_DOCKERD))`)
 
   const { output } = await run('--suite', 'release', '--engine', 'other')
   for (const [label, name, engine] of [
     ['', 'builds', 'installed'],
-    ['', 'image-pins', 'installed'],
-    ['newest engine: ', 'image-pins', 'other'],
+    ['', 'image-pins.release', 'installed'],
+    ['newest engine: ', 'image-pins.release', 'other'],
   ]) {
-    t.match(output, new RegExp(`not ok: ${label}system/engine/${name} > a > .*/${engine}/dockerd\n`))
-    t.match(output, new RegExp(`replay: npm test -- test/system/engine/${name}.test.ts --engine '.*/${engine}'\n`))
+    t.match(output, new RegExp(`not ok: ${label}system/features/images/${name} > a > .*/${engine}/dockerd\n`))
+    t.match(output, new RegExp(`replay: npm test -- test/system/features/images/${name}.test.ts --engine '.*/${engine}'\n`))
   }
   t.match(output, /\n1 passed, 3 failed\n$/)
   t.match(await run('--engine', 'missing'), { end: 1, output: /^--engine: .*missing holds no dockerd/ })

@@ -7,49 +7,54 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../../support/documents.js'
+import { needsPrograms } from '../../support/programs.js'
+import { createProject } from './project.js'
 
 const load = (name: string) => import(new URL(`../../../../scripts/test/${name}.mjs`, import.meta.url).href)
-const [{ planOf }, { Record }, { inOrder, mayBegin, runTogether }] = await Promise.all(['plan', 'record', 'schedule'].map(load))
+const [{ namesOf, planOf }, { Record }, { inOrder, mayBegin, runTogether }, { isAmong, listed }] = await Promise.all(
+  ['plan', 'record', 'schedule', 'placement'].map(load),
+)
 
 const names = [
-  'cluster/blobs',
-  'features/volumes/volumes',
-  'lab/sim/mutants',
-  'lab/sim/raft',
-  'lab/sim/raft-more-seeds',
+  'cluster/features/blobs',
+  'simulation/lab/sim/mutants.release',
+  'simulation/lab/sim/raft',
   'system/docker-data',
   'system/volume-moves',
-  'virtual/blobs',
+  'unit/features/volumes/slow.ci',
+  'unit/features/volumes/volumes',
+  'virtual/features/blobs.smoke',
 ]
 
 t.test('suites, parts and paths select their files', async (t) => {
-  const volumes = ['features/volumes/volumes', 'system/docker-data', 'system/volume-moves']
-  // Each row has a command line and the files that it selects. A suite is a fixed group of files, and the default is `main`. A
-  // part matches whole words of a path, ignoring case and plurals, and `volumes` also has the alias `docker-data`. Files of the
-  // `release` suite match a part only if no others do.
+  const [realBlobs, mutants, raft, dockerData, moves, slow, volumes, virtualBlobs] = names
+  // Each row has a command line and the files that it selects. A file's folder and suffix decide its suite, and the default suite
+  // is `main`. A part matches whole words of a path, ignoring case and plurals, and `volumes` also has the alias `docker-data`.
+  // Files of the `release` suite match a part only if no others do.
   for (const [line, expected] of [
-    ['--times', ['features/volumes/volumes', 'virtual/blobs']],
-    ['--suite quick', ['features/volumes/volumes']],
-    ['--suite process --all-seeds', ['cluster/blobs', 'lab/sim/raft', 'lab/sim/raft-more-seeds']],
-    ['--suite release', ['lab/sim/mutants', 'lab/sim/raft-more-seeds']],
-    ['volumes', volumes],
-    ['Volume features', volumes],
-    ['--suite system volumes', volumes.slice(1)],
-    ['blobs', ['cluster/blobs', 'virtual/blobs']],
-    ['raft', ['lab/sim/raft']],
-    ['mutants', ['lab/sim/mutants']],
-    ['cluster/blobs', ['cluster/blobs']],
-    ['./test/virtual/', ['virtual/blobs']],
-    ['test/lab/sim/mutants.test.ts dist/test/lab/sim/raft.test.js', ['lab/sim/mutants', 'lab/sim/raft']],
+    ['--times', [volumes, virtualBlobs]],
+    ['--suite quick', [volumes]],
+    ['--suite process', [realBlobs, raft, slow]],
+    ['--suite release', [mutants]],
+    ['volumes', [dockerData, moves, slow, volumes]],
+    ['Volume lab', [raft, dockerData, moves, slow, volumes]],
+    ['--suite system volumes', [dockerData, moves]],
+    ['blobs', [realBlobs, virtualBlobs]],
+    ['raft', [raft]],
+    ['mutants', [mutants]],
+    ['cluster/features/blobs', [realBlobs]],
+    ['features/blobs', [realBlobs, virtualBlobs]],
+    ['simulation/lab/sim/mutants', [mutants]],
+    ['./test/virtual/', [virtualBlobs]],
+    [`test/${mutants}.test.ts dist/test/${raft}.test.js`, [mutants, raft]],
   ] as const)
     t.strictSame(planOf(line.split(' '), names).names, expected, line)
   t.throws(() => planOf(['--suite', 'system', 'blobs'], names), /No test matches/)
-  for (const part of ['volums', 'vol', '', '.*', 'test/gone.test.ts'])
+  for (const part of ['volums', 'vol', 'smoke', '', '.*', 'test/gone.test.ts'])
     t.throws(() => planOf(['blobs', part], names), /No test matches/, part)
 })
 
-const paths = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-const all = paths.flatMap((path) => /^(.*)\.test\.ts$/.exec(path)?.[1] ?? []).sort()
+const all: string[] = namesOf(readdirSync(join(root, 'test'), { recursive: true }))
 
 t.test('`npm test` covers every feature, and a real cluster that loses its leader', async (t) => {
   const main: string[] = planOf([], all).names
@@ -59,12 +64,40 @@ t.test('`npm test` covers every feature, and a real cluster that loses its leade
     features.filter((name) => !sources.includes(`lib/features/${name}/`)),
     [],
   )
-  t.ok(main.includes('cluster/leader-change'))
+  t.ok(main.includes('cluster/peer/leader-change.smoke'))
 })
 
 t.test('every file belongs to exactly one of the suites', async (t) => {
-  const suites = ['main', 'process', 'system', 'prose', 'bench', 'release']
+  const suites = ['main', 'process', 'system', 'prose', 'release']
   t.strictSame(suites.flatMap((suite) => planOf(['--suite', suite], all).names).sort(), all)
+})
+
+t.test('a test file outside every suite fails the run', needsPrograms('git'), async (t) => {
+  for (const path of ['a.test.ts', 'raft/a.test.ts', 'support/a.test.ts', 'unit/a.relase.test.ts', 'system/a.smoke.test.ts'])
+    t.throws(() => namesOf([path]), new RegExp(`^test/${path} is in no suite`))
+  for (const path of ['unit/a.test.js', 'unit/a.spec.ts', 'unit/a.test.release.ts'])
+    t.throws(() => namesOf([path]), /ends in \.test\.ts/, path)
+  t.strictSame(namesOf(['data/app/a.test.js', 'unit/helper.ts', 'unit\\a.test.ts']), ['unit/a'])
+
+  const { writeTest, run } = createProject(t)
+  for (const name of ['unit/a', 'raft/b']) writeTest(name, `t.test('a', async (t) => t.pass())`)
+  t.match(await run('unit'), { end: 1, output: /^test\/raft\/b.test.ts is in no suite. Move it to one of unit, / })
+})
+
+t.test('the folders of each suite mirror lib/, and the lists for scheduling name existing files', async (t) => {
+  // These cross all of lib/, or test something else. Most have a README.
+  const others =
+    /^(virtual\/callbacks|simulation\/(app-deploys|drill|model-check|pairs|task-data)|(cluster|system)\/chaos|system\/(docs|examples))\//
+  const layers = readdirSync(join(root, 'lib'))
+  const nested = all.filter((name) => !name.startsWith('repo/') && name.split('/').length > 2 && !others.test(name))
+  t.strictSame(
+    nested.filter((name) => !layers.includes(name.split('/')[1] as string)),
+    [],
+  )
+  t.strictSame(
+    listed.filter((entry: string) => !all.some((name) => isAmong([entry], name))),
+    [],
+  )
 })
 
 t.test('a part that matches no test fails, and lists the parts', async (t) => {

@@ -15,19 +15,22 @@ t.setTimeout(timeout)
 
 t.test('a killed run continues, and --fresh starts again', { timeout, ...needsPrograms('git') }, async (t) => {
   const { writeTest, run } = createProject(t)
-  // Runs the release suite's files below test/drill, which are stubs here. The result's `end` is the exit code or signal.
+  // Runs the release suite's files of the drill, which are stubs here. The result's `end` is the exit code or signal.
   const release = (...flags: string[]) => run('--suite', 'release', 'drill', ...flags)
   const [passing, failing] = ['pass', 'fail'].map((how) => `t.test('a', async (t) => t.${how}())`) as [string, string]
-  writeTest('drill/simulated/seeds-1', passing)
+  writeTest('simulation/drill/seeds-1.release', passing)
   // The runner runs this file on its own, after the other has finished.
-  writeTest('drill/drill', `process.kill(process.ppid, 'SIGKILL'); process.exit()`)
+  writeTest('system/drill.release', `process.kill(process.ppid, 'SIGKILL'); process.exit()`)
   t.match(await release(), { end: 'SIGKILL' })
 
-  writeTest('drill/simulated/seeds-1', failing)
-  writeTest('drill/drill', passing)
+  writeTest('simulation/drill/seeds-1.release', failing)
+  writeTest('system/drill.release', passing)
   // `seeds-1` would fail now, but its cached pass is used. The build step counts as the third pass.
-  t.match(await release(), { end: 0, output: /seeds-1 \(passed in an earlier run\).*not repeated: 1 .*\n3 passed, 0 failed\n$/s })
-  t.match(await run('--suite', 'release', 'drill/simulated', '--fresh'), { end: 1, output: /\n1 passed, 1 failed\n$/ })
+  t.match(await release(), {
+    end: 0,
+    output: /seeds-1.release \(passed in an earlier run\).*not repeated: 1 .*\n3 passed, 0 failed\n$/s,
+  })
+  t.match(await run('--suite', 'release', 'simulation/drill', '--fresh'), { end: 1, output: /\n1 passed, 1 failed\n$/ })
 })
 
 t.test('only a complete pass is cached, and a partly written result is ignored', needsPrograms('git'), async (t) => {

@@ -91,7 +91,7 @@ t.test(
     t.test('skips', { skip: 'needs a moon' }, async (t) => t.pass())`,
     )
     t.match(outcome, { passed: 1, failed: 2, skipped: 1, reasons: ['needs a moon'] })
-    t.match(outcome.failureText, /not ok: one > fails > should be equal.*test\/documents\.ts:\d+/s)
+    t.match(outcome.failureText, /not ok: one > fails > should be equal.*test\/support\/documents\.ts:\d+/s)
   },
 )
 

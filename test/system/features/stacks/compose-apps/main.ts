@@ -3,7 +3,7 @@
  * the differences. Busybox stand-ins replace the images, and everything runs in an isolated environment (the lab) with its own
  * Docker engine. Fails if a difference comes without a warning, or if more than `differentMax` apps differ.
  *
- * Usage: `npm run compose-apps [-- APP...]`. See the README in this folder.
+ * Usage: `node main.js [APP...]`. See the README in this folder.
  */
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, readdirSync } from 'node:fs'
