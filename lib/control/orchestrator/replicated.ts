@@ -12,7 +12,6 @@ import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { instantReports, withoutAssumptions } from '../../model/tasks/reports.js'
 import { isUnderWay, wasUnobserved } from '../../model/tasks/rollout.js'
-import type { Task } from '../../model/tasks/task.js'
 import { groupOf } from '../../protocol/store/resources/routed/groups.js'
 import { portWaitOf } from '../../protocol/store/resources/service/port-wait.js'
 import { stopOf } from '../../protocol/store/resources/service/stopped.js'
@@ -22,14 +21,15 @@ import { type NodeSilence, noSilence } from './fencing.js'
 import { SlotFiller } from './fill.js'
 import { planJob } from './jobs/plan-job.js'
 import { layoutOf, type SlotLayout } from './layout.js'
+import { steerWithoutRecord } from './legacy/rolling-update.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
 import { type CanaryTraffic, decideCanary, type TrafficOf } from './rollout/canary-decision.js'
 import { canariesOf } from './rollout/canary-tasks.js'
 import type { RolloutContext } from './rollout/context.js'
-import { decideRollout, noRolloutDecision, type RolloutDecision } from './rollout/decision.js'
+import { decideRollout, type Steering } from './rollout/decision.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
-import { nextMoves, noMoves, type ReplacementPlan } from './rollout/replacement.js'
+import { nextMoves, noMoves } from './rollout/replacement.js'
 import { isResting, skippedPlans } from './rollout/resting-service.js'
 import { SlotSummary } from './rollout/slot-summary.js'
 import { trialOf, trialOps } from './rollout/trial-slots.js'
@@ -38,7 +38,7 @@ import { reportWaitOf } from './shrink.js'
 import { passesDependencies, startGateAt, startGateOf } from './start-conditions.js'
 import { planCancelled, planStarted, planStopped } from './stopping.js'
 import { TaskRanking } from './stops/task-ranking.js'
-import { nextReplacements, TaskFreshness } from './update.js'
+import { TaskFreshness } from './update.js'
 
 /** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
 export function* planServices(
@@ -162,12 +162,6 @@ export function* planService(
   }
 }
 
-interface Steering {
-  readonly moves: ReplacementPlan
-  readonly decision: RolloutDecision
-  readonly surplus?: readonly Task[] | undefined
-}
-
 /**
  * Chooses the replacements that begin and end now, and decides whether the rollout continues. Outside a rollout, it records when
  * the current version has proved stable.
@@ -203,16 +197,4 @@ function* steer(
       )
     : { ...planProof(context, summary, silence), isHalted: false }
   return { moves, surplus: canaries?.surplus, decision: { ...decision, wakeAtMs: earlier(decision.wakeAtMs, summary.wakeAtMs) } }
-}
-
-/** Below feature level 3 an older manager may lead next, so an update must proceed as that release would do it. */
-function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: SlotLayout): Steering {
-  if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, decision: noRolloutDecision }
-  const slotStates = layout.slotStates.filter(({ occupancy }) => occupancy.state !== 'vacant')
-  const retained =
-    spec.placement.maxPerNode > 0
-      ? new Set(slotStates.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
-      : undefined
-  const { tasks, wakeAtMs } = nextReplacements(slotStates, new TaskFreshness(view, service, spec, retained), nowMs)
-  return { moves: { ...noMoves, replaced: tasks }, decision: { ...noRolloutDecision, wakeAtMs } }
 }

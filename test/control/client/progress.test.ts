@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import { progressOfService, progressOfShutdown, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
-import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/update.js'
+import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/legacy/rolling-update.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
 import { serviceOf, taskOf } from './tables.js'
 

@@ -36,6 +36,13 @@ export interface RolloutDecision extends PlanStep {
   readonly isHalted: boolean
 }
 
+/** What one plan does about a service's outdated tasks. */
+export interface Steering {
+  readonly moves: ReplacementPlan
+  readonly decision: RolloutDecision
+  readonly surplus?: readonly Task[] | undefined
+}
+
 export const noRolloutDecision: RolloutDecision = { ops: [], wakeAtMs: undefined, isHalted: false }
 
 export function decideRollout(
