@@ -15,7 +15,7 @@ import { operation } from '../../operation.js'
 import { recoverLeases } from '../lease/ops.js'
 import { keepOneManager } from '../node/ops.js'
 import { freezeBlocks } from '../routed/ops.js'
-import { assumeImageVolumes, bindPathsInUse } from '../volume/ops.js'
+import { assumeImageVolumes, bindPathsInUse } from '../volume/legacy/backfill.js'
 
 const settings = object({ heartbeatMs: number, graceFactor: number, pauseToleranceMs: number, taskHistory: number })
 

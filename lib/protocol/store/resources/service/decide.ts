@@ -13,7 +13,8 @@ import type { Op } from '../../command.js'
 import type { StoreView } from '../../view.js'
 import { keepingCount } from './autoscale.js'
 import { packSpec } from './forms.js'
-import { cannotRenameError, resolveIn, serviceVersionConflictError } from './ops.js'
+import { cannotRenameError, serviceVersionConflictError } from './records.js'
+import { resolveIn } from './resolve-in.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 

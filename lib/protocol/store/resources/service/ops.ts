@@ -6,7 +6,6 @@
  * that tasks are made from. A `handover` lets a write declare routes and ports that another service of the stack still has.
  */
 
-import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
 import {
   anything,
@@ -23,34 +22,33 @@ import {
 import { levelFor, supports } from '../../../../model/capabilities.js'
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
-import type { AutoscaleRecord } from '../../../../model/spec/autoscale.js'
 import { mergeEnsureRecords } from '../../../../model/spec/ensure.js'
-import { type IdFinder, resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
-import { haveSameProgram, haveSameVersion } from '../../../../model/spec/spec-change.js'
 import { newestFieldOf } from '../../../../model/spec/spec-level.js'
-import { modeOfService } from '../../../../model/stacks/stack-mode.js'
-import { isReverted, type RollbackCause } from '../../../../model/tasks/rollout.js'
-import { runsOnce } from '../../../../model/tasks/short-runs.js'
 import { taskStateRank } from '../../../../model/tasks/task.js'
-import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import type { StoreDraft } from '../../draft.js'
 import { type LevelRequirement, operation } from '../../operation.js'
-import type { StoreView } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
-import { admitService, applyIsolation } from '../namespace/admit.js'
-import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
-import { forgetRemoved, keepRemoved } from '../retained-service/ops.js'
-import { joinStack, leaveStack } from '../stack/ops.js'
-import { leftSlots, recordLeftSlots } from '../volume/left-slots.js'
+import { admitService } from '../namespace/admit.js'
+import { needOfNamespace } from '../namespace/queries.js'
+import { joinStack } from '../stack/ops.js'
 import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
-import { forgetSpecIfUnused } from './forget-spec.js'
 import { unpackSpec } from './forms.js'
-import { slotKey, specKey } from './keys.js'
+import { specKey } from './keys.js'
+import { applyUnresolvedCreate, applyUnresolvedUpdate } from './legacy/unresolved-writes.js'
 import { claimPorts } from './published-ports.js'
+import {
+  addService,
+  forgetSpecsOf,
+  inheritedImageVolumes,
+  replaceSpec,
+  retireService,
+  serviceOf,
+  serviceVersionConflictError,
+} from './records.js'
 import { withRollout } from './rollout-ops.js'
-import { settleServed, writeAndUpdateServed } from './served-ops.js'
+import { writeAndUpdateServed } from './served-ops.js'
 
 // Apply validates the spec, with better error messages than the decoder could give.
 const spec = anything as Reader<ServiceSpec>
@@ -70,27 +68,16 @@ const handover = optional(object({ keeps: array(string) }))
  * `level` is the feature level that all managers must support. The function after an operation's body raises it for newer fields.
  */
 export const serviceOps = {
+  /** Handlers submit this and `service.update`, but `./decide` turns both into `service.write` before they reach the log. */
   'service.create': operation(
     { level: 1, fields: { id: string, spec, namespace: optional(string), handover } },
-    (draft, { id, spec: inputSpec, namespace }) => {
-      const { spec, resolved } = resolveIn(draft.tables, namespace, inputSpec)
-      addService(draft, id, spec, resolved)
-    },
+    (draft, op) => applyUnresolvedCreate(draft, op),
     (op) => levelForHandover(op) ?? needOfNamespace(op) ?? levelForSpec(op.spec),
   ),
   /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
   'service.update': operation(
     { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback, handover } },
-    (draft, { id, spec: inputSpec, ifVersion, rollback }) => {
-      const was = serviceOf(draft, id)
-      if (ifVersion !== undefined && ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
-      const { spec, resolved } = resolveIn(draft.tables, was.namespace, inputSpec)
-      if (spec.name !== was.spec.name) throw cannotRenameError(was, spec.name)
-      if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
-      const old = draft.tables.spec(id, was.specVersion)
-      const isSame = rollback === undefined && old !== undefined && haveSameVersion(old, resolved)
-      replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
-    },
+    (draft, op) => applyUnresolvedUpdate(draft, op),
     (op) => levelForHandover(op) ?? levelForSpec(op.spec),
   ),
   /**
@@ -209,45 +196,6 @@ export const serviceOps = {
   ),
 }
 
-function addService(
-  draft: StoreDraft,
-  id: string,
-  spec: ServiceSpec,
-  resolved: ResolvedServiceSpec,
-  count?: AutoscaleRecord,
-): void {
-  const { namespace } = resolved.task
-  checkNamespace(draft.tables, namespace)
-  // A removed service's id is taken for as long as its tasks remain.
-  if (draft.tables.service(id) !== undefined || draft.tables.taskCountOfService(id) > 0) {
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service id ${id} exists already`, { kind: 'service', name: id })
-  }
-  if (draft.tables.serviceByName(spec.name, namespace) !== undefined) {
-    const message = `service ${spec.name} exists already; update it, or choose another name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'service', name: spec.name })
-  }
-  const reusesContainers = modeOfService(spec) === 'compose' && supports(draft.tables.cluster, 'containerReuse')
-  const record: Service = {
-    id,
-    spec,
-    previous: undefined,
-    specVersion: 1,
-    createdAtMs: draft.atMs,
-    updatedAtMs: draft.atMs,
-    version: draft.version,
-    restartedVersion: undefined,
-    ensured: undefined,
-    scheduledAtMs: undefined,
-    preDeployedVersion: undefined,
-    ...inNamespace(namespace),
-    ...leftSlots(draft.tables, resolved, id),
-    ...(reusesContainers && { keepsFailingContainers: true }),
-  }
-  draft.write({ kind: 'service', key: id, record: withCount(record, count) })
-  draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
-  forgetRemoved(draft, record)
-}
-
 /** A secret, config or network may have been removed since the leader resolved the spec. */
 function rejectMissing(
   { tables }: StoreDraft,
@@ -263,141 +211,6 @@ function rejectMissing(
     if (tables.secretByName(name, namespace) === undefined) throw missing('secret', name)
   for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
   for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
-}
-
-function replaceSpec(
-  draft: StoreDraft,
-  was: Service,
-  spec: ServiceSpec,
-  resolved: ResolvedServiceSpec,
-  specVersion: number,
-  rollback: RollbackCause | undefined,
-  count?: AutoscaleRecord,
-): void {
-  const { id } = was
-  const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
-  const record: Service = {
-    ...resetDependencyCheckIfChanged(draft.tables, was, spec, resolved),
-    ...same,
-    ...(rollback === undefined && returnsToFinishedRun(draft.tables, was, spec, resolved) && { restartedVersion: specVersion }),
-    spec,
-    previous: was.spec,
-    specVersion,
-    updatedAtMs: draft.atMs,
-    version: draft.version,
-  }
-  // For a new spec version, `withRollout` starts a rolling update, and adds the old version to those `kept` for rollbacks.
-  draft.write({ kind: 'service', key: id, record: withCount(withRollout(draft, was, record, rollback, resolved), count) })
-  draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
-  forgetSpecsOf(draft, was)
-}
-
-/**
- * True if a service that runs once was rolled back, and now returns to the template of a slot's last, completed task.
- * It must run again, because its work may have been undone, for example by restoring the database.
- */
-function returnsToFinishedRun(view: StoreView, was: Service, spec: ServiceSpec, resolved: ResolvedServiceSpec): boolean {
-  const hasTemplate = (specVersion: number): boolean => {
-    const own = view.spec(was.id, specVersion)
-    return own !== undefined && haveSameProgram(own, resolved)
-  }
-  const wasRolledBack = was.rollout?.rollback !== undefined || isReverted(was)
-  if (!supports(view.cluster, 'rerunAfterRollback') || !wasRolledBack || !runsOnce(spec) || hasTemplate(was.specVersion))
-    return false
-  return [...view.tasksOfService(was.id)].some(
-    ({ observed, specVersion, slot, generation }) =>
-      observed === 'complete' &&
-      hasTemplate(specVersion) &&
-      [...view.tasksOfSlot(was.id, slot)].every((task) => task.generation <= generation),
-  )
-}
-
-/** Clears `hasPassed` if the task template or `dependsOn` has changed, so that the service waits for its dependencies again. */
-function resetDependencyCheckIfChanged(
-  view: StoreView,
-  was: Service,
-  { dependsOn }: ServiceSpec,
-  resolved: ResolvedServiceSpec,
-): Service {
-  const { hasPassed, ...rest } = was
-  const old = hasPassed && view.spec(was.id, was.specVersion)
-  return old && haveSameProgram(old, resolved) && isDeepStrictEqual(dependsOn, was.spec.dependsOn) ? was : rest
-}
-
-/**
- * Carries `imageVolumesVersion`, the last version known to have data in its image's VOLUME, over to the new version. If that
- * version keeps the existing tasks, no node reports the VOLUME again.
- */
-function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service, 'imageVolumesVersion'> {
-  return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
-}
-
-function retireService(draft: StoreDraft, { id }: { readonly id: string }): void {
-  const was = serviceOf(draft, id)
-  /** Record which replicas had which volumes, in case the service is created again. */
-  recordLeftSlots(draft, was)
-  draft.write({ kind: 'service', key: id, record: undefined })
-  keepRemoved(draft, was)
-  leaveStack(draft, was)
-  forgetSpecsOf(draft, was)
-  forgetSlotsIfUnused(draft, id)
-  // Services that wait for this one's routes or ports can take them now.
-  if ((was.spec.routes ?? was.spec.ports ?? was.served) !== undefined) settleServed(draft)
-}
-
-/** Deletes the specs that only this outdated record referred to. */
-function forgetSpecsOf(draft: StoreDraft, was: Service): void {
-  for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
-}
-
-/** Deletes the counters that number the successive tasks of each slot (replica), once the service and all its tasks are gone. */
-export function forgetSlotsIfUnused(draft: StoreDraft, service: string): void {
-  const { tables } = draft
-  if (tables.service(service) !== undefined || tables.taskCountOfService(service) > 0) return
-  const slots = tables.forgetSlots(service)
-  draft.onUndo(() => {
-    for (const { slot, lastGeneration } of slots)
-      tables.write({ kind: 'slot', key: slotKey(service, slot), record: lastGeneration })
-  })
-}
-
-export function serviceOf(draft: StoreDraft, id: string): Service {
-  const service = draft.tables.service(id)
-  if (service !== undefined) return service
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${id}: there is none; see the list of services`, {
-    kind: 'service',
-    ref: id,
-  })
-}
-
-/**
- * Resolves a spec among the secrets, configs and networks of a namespace, and by its settings.
- * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED; ERR_SKEIN_NOT_FOUND if the spec names a missing secret, config or network
- */
-export function resolveIn(view: StoreView, namespace: string | undefined, spec: unknown): ReturnType<typeof resolveServiceSpec> {
-  const idOf: IdFinder = (kind, name) => {
-    const found = kind === 'network' ? view.networkByName(name, namespace) : view.payloadByName(kind, name, namespace)
-    if (found !== undefined) return found.id
-    checkNamespace(view, namespace)
-    const message = `${kind} ${name}: there is none; create it before the service that uses it`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind, ref: name })
-  }
-  const found = resolveServiceSpec(spec, idOf, namespace)
-  const tenant = namespace === undefined ? undefined : view.namespace(namespace)
-  return tenant === undefined ? found : { spec: found.spec, resolved: applyIsolation(tenant, found.spec, found.resolved) }
-}
-
-export function serviceVersionConflictError(
-  { id, spec, version }: Service,
-  expected: number,
-): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {
-  const message = `service ${spec.name}: changed since version ${expected}, now at ${version}; read it again`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id, version } })
-}
-
-export function cannotRenameError({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  const message = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rename', reason: 'not-applicable' })
 }
 
 function levelForHandover({ handover }: { readonly handover?: unknown }): LevelRequirement | undefined {

@@ -18,7 +18,7 @@ import { replaceRelease } from '../release/run-ops.js'
 import { withReplicas } from './autoscale.js'
 import { specKey } from './keys.js'
 import { isUnfinishedMigration, runningPreDeployOf } from './migrations.js'
-import { serviceOf } from './ops.js'
+import { serviceOf } from './records.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
 /** A stop and a start change the service's `version`, so that a write which was planned before them conflicts. */

@@ -21,13 +21,14 @@ import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/ta
 import type { StoreView } from '../../view.js'
 import { isCutOff } from '../routed/tunnels.js'
 import { sharesOf } from '../task/task-counts.js'
+import { verdictWithoutProof } from './legacy/version-verdict.js'
 import { portWaitOf } from './port-wait.js'
 
 type VersionVerdict = RetainedVersion['verdict']
 
 /** A version is good only if it has run healthy: the leader has recorded that, or its tasks show it now. */
 export function verdictOnReplaced(view: StoreView, service: Service, atMs: number): VersionVerdict {
-  if (!supports(view.cluster, 'provenVersions')) return verdictBelowLevel5(view, service)
+  if (!supports(view.cluster, 'provenVersions')) return verdictWithoutProof(view, service)
   const { id, rollout } = service
   // `failed` lists the slots (replicas) in which the version failed, and `done` counts those in which it ran for `monitorMs`. A
   // finished rollout counts as failed only if the failures outnumber those.
@@ -86,18 +87,4 @@ function runsHealthy(view: StoreView, service: string, first: number, latestMs: 
 function hasCompleted(view: StoreView, service: string): boolean {
   for (const { observed } of view.tasksOfService(service)) if (observed === 'complete') return true
   return false
-}
-
-/** Older managers apply the same log, so these rules must not change. */
-function verdictBelowLevel5(view: StoreView, { id, rollout, spec }: Service): VersionVerdict {
-  const taskCounts = view.taskCounts(id)
-  const running = view.runningOfService(id).size > 0
-  // Restoring a version skips its pre-deploy task and dependencies, so the version must have got past them once.
-  if ((spec.preDeploy ?? spec.dependsOn) !== undefined && taskCounts.steadyCount + taskCounts.unsteady.size === 0)
-    return 'unproven'
-  if (rollout === undefined) return running || taskCounts.failures.size === 0 ? 'good' : 'failed'
-  if (hasEnded(rollout)) return rollout.done >= rollout.failed.length ? 'good' : 'failed'
-  if (rollout.failed.length > 0) return 'failed'
-  const hasOlder = [...sharesOf(taskCounts)].some((share) => share.specVersion < rollout.specVersion && share.meantToRun > 0)
-  return running && !hasOlder ? 'good' : 'unproven'
 }

@@ -18,7 +18,7 @@ import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { beforeRebinding } from '../transfer/ends.js'
 import { isReleasable, transferHolding } from '../transfer/queries.js'
-import { boundDataOfTask, boundVolumesOfTask, hasMarks, lastRunOf, volumeOwnerOf } from './queries.js'
+import { boundDataOfTask, boundVolumesOfTask, hasMarks, volumeOwnerOf } from './queries.js'
 
 /**
  * `level` is the feature level that all managers must support. `beforeRebinding` cancels running snapshots of the data, and
@@ -136,43 +136,15 @@ function mayHaveRun(task: Task): boolean {
  * True if the data certainly exists, because later tasks wait if it is missing. An engine creates a volume with the container,
  * and a path only at the container's start.
  */
-function hasCreated({ observed, exitCode }: Task, name: string): boolean {
+export function hasCreated({ observed, exitCode }: Task, name: string): boolean {
   if (observed === 'running' || observed === 'complete' || (observed === 'failed' && exitCode !== undefined)) return true
   return !isPath(name) && (observed === 'starting' || observed === 'failed' || exitCode !== undefined)
 }
 
-/** Binds each slot's paths to the node where the slot last ran, so that reaching level 5 moves no task. */
-export function bindPathsInUse(draft: StoreDraft): void {
-  const { tables } = draft
-  for (const { id, spec, previous } of [...tables.services()]) {
-    if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
-    for (const slot of new Set(Array.from(tables.tasksOfService(id), (task) => task.slot))) {
-      const task = lastRunOf(tables, id, slot) ?? [...tables.tasksOfSlot(id, slot)].findLast((each) => !isTerminal(each.observed))
-      const node = tables.node(task?.node ?? '')
-      if (task === undefined || node === undefined) continue
-      for (const name of boundVolumesOfTask(tables, task).filter(isPath))
-        writeBinding(draft, { name, node: node.id, nodeName: node.name, hasData: hasCreated(task, name) })
-    }
-  }
-}
-
-function recordImageVolumes(draft: StoreDraft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
+export function recordImageVolumes(draft: StoreDraft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
   const was = draft.tables.service(id)
   if (was === undefined || specVersion <= (was.imageVolumesVersion ?? 0)) return
   draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
-}
-
-/**
- * The VOLUME paths of containers that started below feature level 5 were not recorded. Assume that a single replica has some,
- * because it loses nothing by staying on its node.
- */
-export function assumeImageVolumes(draft: StoreDraft): void {
-  for (const { id, specVersion } of [...draft.tables.services()]) {
-    const spec = draft.tables.spec(id, specVersion)
-    if (spec?.task.image === undefined || spec.mode.job !== undefined || spec.mode.isGlobal) continue
-    // With ports, the assumption would turn a start-first update into a stop-first update.
-    if (spec.mode.replicas === 1 && (spec.task.ports ?? []).length === 0) recordImageVolumes(draft, { id, specVersion })
-  }
 }
 
 type Optional = 'acceptsWriters' | 'automatic' | 'mark' | 'awaits' | 'isUnchanged' | 'leftBy'
