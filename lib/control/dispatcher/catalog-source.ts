@@ -23,7 +23,7 @@ import type { StoreView } from '../../protocol/store/view.js'
 import type { RecordChange } from '../../protocol/store/watch/changes.js'
 import type { OpenSecret } from './assignments.js'
 import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
-import { standInId, withGuardsHidden } from './guarded-routes.js'
+import { standInId, withGuardsHidden } from './legacy/guarded-routes.js'
 import { RouteEntries } from './route-entries.js'
 import { routedEntryOf } from './routed-plans.js'
 

@@ -56,8 +56,8 @@ export interface CatalogService extends InNamespace {
   /** The text of each secret that `basicAuth` names. Nodes keep it in memory only. */
   readonly users?: readonly { readonly secret: string; readonly text: string }[]
   /**
-   * The wire form of routes with access rules; see `control/dispatcher/guarded-routes`. The receiving `Catalog` merges this field
-   * into the entry.
+   * The wire form of routes with access rules; see `control/dispatcher/legacy/guarded-routes`. The receiving `Catalog` merges
+   * this field into the entry.
    */
   readonly guarded?: Pick<CatalogService, 'routes'>
   /** The entry is meant only for nodes of earlier releases. A `Catalog` drops it. */

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { withGuardsHidden } from '../../../lib/control/dispatcher/guarded-routes.js'
+import { withGuardsHidden } from '../../../lib/control/dispatcher/legacy/guarded-routes.js'
 import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
 import { readUsers } from '../../../lib/model/traffic/htpasswd.js'
 import { RouteIndex } from '../../../lib/model/traffic/http-route.js'

@@ -1,7 +1,7 @@
 /**
- * Rejects a new image that could start without a service's data on a worker of an earlier release. Such a worker does not ask
- * the leader about an image without a VOLUME, so `dropped-database.ts` could not refuse the task. The image must therefore be
- * known to declare the paths before the spec is written.
+ * Rejects a new image that could start without a service's data on a worker below the capability `droppedVolumeChecks`. Such a
+ * worker does not ask the leader about an image without a VOLUME, so `slots/dropped-database.ts` could not refuse the task. The
+ * image must therefore be known to declare the paths before the spec is written.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -17,7 +17,7 @@ import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { pathOf, recordsSlotVolumes, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import { databaseIn } from './hidden-database.js'
+import { databaseIn } from '../slots/hidden-database.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 

@@ -1,11 +1,14 @@
 /**
- * Keeps nodes of earlier releases from serving a guarded route (one with an access rule, such as a login) unprotected. They
- * ignore route options, so the leader sends such a route in a field that they do not know. In its place they get a stand-in: a
- * service without tasks, for which they respond with 503. Without the stand-in, a broader route would receive the requests.
+ * Keeps nodes below the capability `routeOptions` from serving a guarded route (one with an access rule, such as a login)
+ * unprotected. They ignore route options, so the leader sends such a route in a field that they do not know. In its place they
+ * get a stand-in: a service without tasks, for which they respond with 503. Without the stand-in, a broader route would receive
+ * the requests.
+ *
+ * All nodes get the same catalog, so this runs at every feature level.
  */
-import type { CatalogService } from '../../model/traffic/catalog.js'
-import { type ResolvedRoute, sharesHost } from '../../model/traffic/http-route.js'
-import { isGuarded } from '../../model/traffic/route-options.js'
+import type { CatalogService } from '../../../model/traffic/catalog.js'
+import { type ResolvedRoute, sharesHost } from '../../../model/traffic/http-route.js'
+import { isGuarded } from '../../../model/traffic/route-options.js'
 
 export function standInId(service: string): string {
   return `${service}-guarded`
