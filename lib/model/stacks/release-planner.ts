@@ -20,6 +20,7 @@ import {
 } from '../traffic/handover.js'
 import { formatClaim } from '../traffic/port.js'
 import { routeFinder } from '../traffic/route-guards.js'
+import { withInterimSpecs } from './legacy/interim-steps.js'
 import { dependenciesOf, MigrationOrder } from './migration-order.js'
 import {
   type FoundService,
@@ -133,9 +134,9 @@ export class ReleasePlanner {
     const writes = this.#writes(roles, vacating)
     const { applying, switching, removed } = sharesAddresses
       ? this.#withServedAddresses(roles, writes)
-      : this.#withInterimSpecs(roles, writes)
+      : withInterimSpecs(this, roles, writes)
     const old = [...new Set([...this.pruned, ...late, ...lenders, ...split, ...this.takeovers.map(({ name }) => name)])]
-    const pruning = this.#remove([...new Set([...blockers, ...this.pruned])].filter((name) => !removed.includes(name)))
+    const pruning = this.removalSteps([...new Set([...blockers, ...this.pruned])].filter((name) => !removed.includes(name)))
     const provesAgain = pruning.length > 0 && switching.some(({ type }) => type === 'write')
     return [
       ...inPhase('stopping', [
@@ -161,7 +162,7 @@ export class ReleasePlanner {
     for (const { name, action } of services) {
       if (action === 'retry') writes.set(name, [{ type: 'retry', name }])
       const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
-      if (isDue) writes.set(name, [...this.#awaitDependencies(name), ...this.#write(name)])
+      if (isDue) writes.set(name, [...this.#awaitDependencies(name), ...this.writeSteps(name)])
     }
     if (!awaitsMigrations || isRollback) return [...writes.values()].flat()
     return new MigrationOrder(services, waits ? 'all' : 'scheduled').ordered(writes, late)
@@ -239,7 +240,7 @@ export class ReleasePlanner {
       )
         ? [{ type: 'serve', name }]
         : []
-    const stopped = [...blockers, ...early].filter((name) => this.#isStopped(name))
+    const stopped = [...blockers, ...early].filter((name) => this.isStopped(name))
     const running = [...late, ...lenders, ...blockers, ...split].filter((name) => !stopped.includes(name))
     // A stopped owner serves no traffic, so its successor gets the address without waiting for the `prove` step.
     const serveEarly = (name: string) => (serve(name, running).length > 0 ? [] : serve(name, stopped))
@@ -254,7 +255,7 @@ export class ReleasePlanner {
       ],
       switching: [
         ...this.#takers.flatMap((name) => (late.includes(name) ? [] : serve(name, running))),
-        ...[...lenders, ...late].flatMap((name) => this.#write(name)),
+        ...[...lenders, ...late].flatMap((name) => this.writeSteps(name)),
       ],
       removed: [],
     }
@@ -272,44 +273,6 @@ export class ReleasePlanner {
       const addresses = standby.filter(hasNewTaker)
       return addresses.length === 0 ? [] : { type: 'withdraw', name, addresses }
     })
-  }
-
-  /**
-   * Plans the handover below feature level 7, where only one service may declare an address. Successors first get a temporary
-   * spec without the contested addresses, whose holders `awaits` lists. A `switch` step then writes the final spec and takes the
-   * addresses. A `yield` step makes a holder give them up.
-   */
-  #withInterimSpecs({ early, late, lenders, blockers }: AddressHolders, writes: readonly ReleaseAction[]): Handover {
-    const running = blockers.filter((name) => !this.#isStopped(name))
-    const from = [...running, ...late, ...lenders]
-    const first = writes.map((step): ReleaseAction => {
-      if (step.type !== 'write') return step
-      const inTheWay = (names: readonly string[], part: Partial<ServiceClaims>) =>
-        names.filter(
-          (other) => other !== step.name && claimsConflict({ ...this.initialClaims(other), ...part }, this.wanted(step.name)),
-        )
-      const [routes, ports] = [inTheWay(from, { published: [], bound: [] }), inTheWay([...late, ...running], { routes: [] })]
-      return {
-        ...step,
-        ...(routes.length + ports.length > 0 && { awaits: { routes, ports } }),
-        ...(lenders.includes(step.name) && { lends: true }),
-      }
-    })
-    const interim = first.flatMap((each) => (each.type === 'write' && (each.awaits || each.lends) ? each.name : []))
-    const unfinished = [...this.specs.keys()].filter((name) => interim.includes(name) || late.includes(name))
-    // Addresses are given up in a write of their own, so that a rollback of the service does not ask for them back.
-    const yielding = (names: readonly string[], keepsRoutes: boolean) =>
-      names.map((name): ReleaseAction => ({ type: 'yield', name, keepsRoutes }))
-    return {
-      applying: [...yielding(early, false), ...yielding(lenders, true), ...first],
-      switching: [
-        ...interim.flatMap((name): ReleaseAction[] => (from.includes(name) ? [] : [{ type: 'switch', name, from }])),
-        ...this.#remove(blockers),
-        ...yielding([...late, ...lenders], false),
-        ...unfinished.flatMap((name) => this.#write(name)),
-      ],
-      removed: blockers,
-    }
   }
 
   /**
@@ -346,7 +309,7 @@ export class ReleasePlanner {
     const needed = new Set(
       this.intent.services.flatMap(({ action, found, spec = found?.spec }) => (action === 'prune' ? [] : dependenciesOf(spec))),
     )
-    const late = waits ? givers.filter((name) => !needed.has(name) && !this.#isStopped(name)) : []
+    const late = waits ? givers.filter((name) => !needed.has(name) && !this.isStopped(name)) : []
     const lenders = guarding.filter((name) => !late.includes(name))
     const early = givers.filter((name) => !late.includes(name) && !lenders.includes(name))
     return {
@@ -369,13 +332,14 @@ export class ReleasePlanner {
     return this.wantedBesides(name).some((wanted) => claimsConflict(this.initialClaims(name), wanted))
   }
 
-  #isStopped(name: string): boolean {
+  /** True if the release stops the service before its successors start. */
+  isStopped(name: string): boolean {
     return this.takeovers.some((each) => each.name === name)
   }
 
   /** A global service cannot be scaled to zero. It is removed, and created again if the release fails. */
   #isRemovedFirst(name: string): boolean {
-    return this.#isStopped(name) && this.found.get(name)?.spec.mode === 'global'
+    return this.isStopped(name) && this.found.get(name)?.spec.mode === 'global'
   }
 
   /**
@@ -449,8 +413,8 @@ export class ReleasePlanner {
   #vacateVolumes(): readonly ReleaseAction[] {
     return [...this.specs].flatMap(([name, spec]): readonly ReleaseAction[] => {
       const { volumes, successors, isEntangled } = this.#volumeMoveOf(spec)
-      if (successors.length === 0 || this.#isStopped(name)) return []
-      if (!isEntangled) return [...this.#write(name), { type: 'wait', until: 'converged', names: [name] }]
+      if (successors.length === 0 || this.isStopped(name)) return []
+      if (!isEntangled) return [...this.writeSteps(name), { type: 'wait', until: 'converged', names: [name] }]
       const text = `${successors.join(', ')} may start while ${name} still writes to ${volumes.join(', ')}; to avoid that, remove the mount in a deploy of its own`
       return [{ type: 'warning', about: 'volume', text }]
     })
@@ -461,11 +425,11 @@ export class ReleasePlanner {
    * replicas start with the old version, which would mount the volume again.
    */
   #awaitDependencies(name: string): readonly ReleaseAction[] {
-    const names = this.#isStopped(name) ? dependenciesOf(this.specs.get(name)).filter((each) => this.specs.has(each)) : []
+    const names = this.isStopped(name) ? dependenciesOf(this.specs.get(name)).filter((each) => this.specs.has(each)) : []
     return names.length === 0 ? [] : [{ type: 'wait', until: 'converged', names }]
   }
 
-  #write(name: string): readonly ReleaseAction[] {
+  writeSteps(name: string): readonly ReleaseAction[] {
     const write = { type: 'write', name } as const
     const spec = this.specs.get(name)
     // A rollback restores what has run before, and must not wait for a promotion.
@@ -485,7 +449,7 @@ export class ReleasePlanner {
   }
 
   /** Removes services in waves, dependants first. The last wave is not awaited, because no later step depends on it. */
-  #remove(names: readonly string[]): readonly ReleaseAction[] {
+  removalSteps(names: readonly string[]): readonly ReleaseAction[] {
     const waves = removalWaves(
       names.filter((name) => !this.#isRemovedFirst(name)).flatMap((name) => this.found.get(name) ?? []),
     ).map((wave) => wave.map(({ spec }) => spec.name))

@@ -12,13 +12,13 @@ import {
   claimsOf,
   type ServiceClaims,
   setAside,
-  specBeforeHandover,
   withOnlyRoutes,
   withOutgoingRoutes,
   withoutClaimed,
 } from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
 import { formatClaim } from '../traffic/port.js'
+import { specAfterYielding, specBeforeHandover } from './legacy/interim-specs.js'
 import type { ReleasePlanner } from './release-planner.js'
 import type { FoundService, ServiceAction } from './release-run.js'
 
@@ -32,12 +32,6 @@ export function specOfStep(
   current: Pick<FoundService, 'spec' | 'ports'> | undefined,
 ): ServiceSpec | undefined {
   const { name } = step
-  // The current spec without the addresses that other services want, or undefined if it has none of them.
-  const yielded = (keepsRoutes: boolean): ServiceSpec | undefined => {
-    const wanted = planner.wantedBesides(name).map((claims) => (keepsRoutes ? { ...claims, routes: [] } : claims))
-    const claimed = current && claimsOf(current.spec, current.ports)
-    return claimed && wanted.some((claims) => claimsConflict(claimed, claims)) ? withoutClaimed(current.spec, wanted) : undefined
-  }
   const final = planner.specs.get(name)
   switch (step.type) {
     case 'write': {
@@ -54,14 +48,15 @@ export function specOfStep(
       // The service now takes its addresses from their holders.
       return final
     case 'yield':
-      return yielded(step.keepsRoutes)
+      return specAfterYielding(current, planner.wantedBesides(name), step)
     case 'withdraw':
       // Drop addresses that an unfinished handover has left in the spec.
       return current && withoutAddresses(current, step.addresses)
     case 'stop':
       // Scale to zero, so that a successor can use the volume or host port. If the managers do not let two services declare one
       // address (`sharesAddresses`), give up the wanted addresses too.
-      return current && setAside(planner.intent.sharesAddresses ? current.spec : (yielded(false) ?? current.spec))
+      if (current === undefined || planner.intent.sharesAddresses) return current && setAside(current.spec)
+      return setAside(specAfterYielding(current, planner.wantedBesides(name)) ?? current.spec)
     case 'retry':
       return current?.spec
     case 'restart':

@@ -11,7 +11,7 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { type Route, routeKey } from './http-route.js'
 import { claimsOfTask, type PortClaim, portsCollide, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
-import { exposesGuardedRoute, guardPlaceholderRoute, routeFinder } from './route-guards.js'
+import { exposesGuardedRoute, routeFinder } from './route-guards.js'
 
 /** What a service holds, or wants. */
 export interface ServiceClaims {
@@ -120,7 +120,7 @@ export function withOutgoingRoutes(next: ServiceSpec, routes: readonly Route[]):
   return plusRoutes(next, served)
 }
 
-function plusRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+export function plusRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec {
   return routes.length === 0 ? spec : { ...spec, routes: [...(spec.routes ?? []), ...routes] }
 }
 
@@ -142,22 +142,7 @@ export function chosenReplicas(spec: ServiceSpec): number | undefined {
 }
 
 /** Lists, by their positions in `ports`, the ports to which routes will lead once the service has taken them over. */
-const awaitedRoutesLabel = 'skein.awaited-routes'
-
-/** Like `withoutClaimed`, for the service that will take over. It must accept connections before it gets a route. */
-export function specBeforeHandover(spec: ServiceSpec, holders: readonly ServiceClaims[]): ServiceSpec {
-  const awaited = routesWanted(spec, holders)
-  const own = spec.routes?.filter((route) => !awaited.includes(route))
-  // Until a guarded route arrives, a placeholder route keeps this service's broader routes from serving variants of its path,
-  // such as `/ADMIN`, without the guards.
-  const standIns = awaited
-    .filter((route) => exposesGuardedRoute([route], own))
-    .map((route) => guardPlaceholderRoute(route, spec.name))
-  const interim = withoutClaimed(plusRoutes(spec, standIns), holders)
-  const indexes = routedIndexesOf(resolveServiceSpec(spec).resolved)
-  if (indexes.length === 0 || awaited.length === 0) return interim
-  return { ...interim, labels: { ...spec.labels, [awaitedRoutesLabel]: indexes.join() } }
-}
+export const awaitedRoutesLabel = 'skein.awaited-routes'
 
 /** A route that only redirects needs no listener. */
 export function routedIndexesOf({ routes = [], labels }: ResolvedServiceSpec): readonly number[] {

@@ -30,10 +30,9 @@ import {
 } from '../../../model/stacks/release-run.js'
 import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
-import { withRoutes } from '../../../model/traffic/handover.js'
-import { routeKey } from '../../../model/traffic/http-route.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
+import { withLostRoutes } from '../legacy/return-routes.js'
 import { heldWrite } from './held-write.js'
 import type { OpenRelease } from './open-release.js'
 import { isOutdated, isOvertaken } from './place-in-line.js'
@@ -156,7 +155,7 @@ async function changeService(context: StepContext, step: ServiceStep): Promise<R
   }
   if (type === 'switch' && !supports(await flow.cluster.clusterStatus(flow.call), 'routeTakeover')) return undefined
   const spec =
-    type === 'return-routes' ? current && (await withLostRoutes(context, current.spec)) : specOfStep(planner, step, current)
+    type === 'return-routes' ? current && (await withLostRoutes(flow, planner, current.spec)) : specOfStep(planner, step, current)
   if (spec === undefined) return undefined
   try {
     const written = await fenced(context, step, (call) =>
@@ -248,18 +247,6 @@ async function promote(context: StepContext, step: ServiceStep): Promise<undefin
   const isOpen = rollout?.phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted'
   if (isOpen && specVersion !== planner.found.get(step.name)?.specVersion)
     outcomes.add(await fenced(context, step, (call) => flow.cluster.services.promoteRollout(id, call)))
-}
-
-/** Adds the routes that the service gave up and that nobody has, because their successor was rolled back or never written. */
-async function withLostRoutes({ flow, planner }: StepContext, spec: ServiceSpec): Promise<ServiceSpec | undefined> {
-  const { items } = await flow.cluster.services.list({}, flow.call)
-  const claimed = new Set(items.flatMap((service) => service.spec.routes?.map(routeKey) ?? []))
-  const lost = planner.routesYieldedBy(spec.name).filter((route) => !claimed.has(routeKey(route)))
-  if (lost.length === 0) return undefined
-  const wider = withRoutes(spec, lost)
-  if (wider !== undefined) return wider
-  const message = `no service has ${lost.map(routeKey).join(', ')} now; to go back, deploy the earlier files`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'routes', reason: 'changed' })
 }
 
 /** Runs a write with the deploy's fencing token, so that it is rejected if a later deploy has written. */
