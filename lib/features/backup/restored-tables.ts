@@ -10,8 +10,7 @@ import { releaseLevel } from '../../base/version.js'
 import { supports } from '../../model/capabilities.js'
 import { type ClusterRecord, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
 import { lostBinding } from '../../model/data/rebuild.js'
-import { dataOf, isPath, type VolumeBinding } from '../../model/data/volume.js'
-import { unknownNode } from '../../model/legacy-text/markers.js'
+import type { VolumeBinding } from '../../model/data/volume.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import type { Access, NodeCertificate } from '../../model/nodes/access.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -27,6 +26,7 @@ import { rowKinds, type StoreRow } from '../../protocol/store/rows.js'
 import { rejectionOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHeader } from './header.js'
+import { unlocatedPaths } from './legacy/unlocated-paths.js'
 import { byRestore, completedJobs, unawaitedOneShots } from './restore-warnings.js'
 
 /** The new cluster, and the manager that bootstraps it. */
@@ -188,20 +188,6 @@ function markVolumesLost(tables: Tables, { volumes, withoutData }: BackupRunInfo
   }
   // A volume may have been bound or moved between its snapshot and the backup of the state.
   for (const { binding, nodeName } of volumes) tables.write({ kind: 'volume', key: binding, record: lost(binding, nodeName) })
-}
-
-/**
- * Below level 5 only a slot's tasks show where its directories are, and a backup has no tasks. Without a binding the slot would
- * start on the first node that joins, with an empty directory.
- */
-function unlocatedPaths(tables: Tables): readonly VolumeBinding[] {
-  return [...tables.services()].flatMap(({ id, specVersion }) => {
-    const spec = tables.spec(id, specVersion)
-    return [...tables.slotsOfService(id)]
-      .flatMap(({ slot }) => (spec === undefined ? [] : dataOf(spec, id, slot)))
-      .filter(({ name, binds }) => binds && isPath(name))
-      .map(({ name }) => ({ name, node: unknownNode, nodeName: unknownNode, hasData: true }))
-  })
 }
 
 function bootstrapOps(
