@@ -29,6 +29,7 @@ import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../..
 import { warnOfPlannedBuilds, warnOfRebuiltImages } from '../images/moved-tags.js'
 import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
+import { runInClient } from '../legacy/client-run.js'
 import { prepareImages } from '../memory.js'
 import { checkHostPortsOfDeploy } from '../mode/host-ports.js'
 import { leaderRunsReleases, releasesOver, requireLevel } from '../releases.js'
@@ -36,7 +37,6 @@ import { restartsWithDatabases } from '../restarts.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
 import { serviceChangesOf } from './admit.js'
-import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
 import { acceptEmptyData } from './empty-data.js'
 import { intentOf } from './intent.js'
@@ -48,6 +48,7 @@ import { discardContainers, recreateService } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
+import { runUnchanged } from './unchanged-run.js'
 import { emitDeployRemarks, suggestRouting, warningsSoFar, warnOfInterruptions } from './warnings.js'
 
 const kinds = ['secret', 'config'] as const
@@ -275,6 +276,7 @@ async function executeRelease(
 ): Promise<void> {
   await record.writing(() => writeDefinitions(flow, prepared, record, release))
   const work = { intent: intentOf(prepared.stack.services, prepared.services, o), release, record }
+  const { hasChanges } = diffOf(prepared)
   try {
     // `ticket` identifies the release to the leader. A deploy without changes has none.
     if (release.ticket !== undefined && (await leaderRunsReleases(flow))) {
@@ -287,7 +289,8 @@ async function executeRelease(
         work,
         built.flatMap(({ task }) => imageText(task) ?? []),
       )
-    } else await runInClient(flow, prepared, work)
+    } else if (hasChanges) await runInClient(flow, prepared, work)
+    else await runUnchanged(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.
     warnOfRetainedImages(flow, record.result())
@@ -299,7 +302,6 @@ async function executeRelease(
     await warnOfRetainedFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
-  const { hasChanges } = diffOf(prepared)
   if (!hasChanges && o.message !== undefined) flow.note('rollout', 'nothing has changed, so no release records the message')
   // A deploy without changes still overtakes earlier ones. A partial deploy must not, because they may be about to change other
   // services.

@@ -1,21 +1,20 @@
 /**
- * Executes the steps of a release (one deploy of a stack) in the client, instead of on the leader. This is used if the managers
- * are too old to do so (below feature level 7), and for a deploy that changes nothing and so records no release. After a failure
- * it runs the planner's restoring steps, which restart services that were stopped for a replacement, and then rethrows the first
- * error.
+ * Executes the steps of a release (one deploy of a stack) in the client. Below the capability `submittedReleases`, the leader
+ * cannot do so. After a failure it runs the planner's restoring steps, which restart services that were stopped for a
+ * replacement, and then rethrows the first error.
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { endsProven, nextStep, type ReleaseIntent, withFailure } from '../../../model/stacks/release-run.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import type { DeployRecord } from '../deploy/deploy-record.js'
+import type { PreparedDeploy } from '../deploy/prepare.js'
+import { type ReportedRun, RunReport } from '../deploy/run-report.js'
+import { sendFiles } from '../deploy/stack-files.js'
 import type { OpenRelease } from '../run/open-release.js'
 import { carryOutStep, failureOf } from '../run/steps.js'
 import { storedError } from '../run/stored-error.js'
-import type { DeployRecord } from './deploy-record.js'
-import type { PreparedDeploy } from './prepare.js'
-import { type ReportedRun, RunReport } from './run-report.js'
-import { sendFiles } from './stack-files.js'
 
 export async function runInClient(
   flow: Workflow<StackEvent>,
