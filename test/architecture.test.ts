@@ -134,6 +134,21 @@ t.test('no folder holds many more than 30 files', async (t) => {
   )
 })
 
+t.test('each file of a legacy/ folder has one importer outside that folder, and its header names a capability', async (t) => {
+  const legacy = files.filter((file) => file.includes('/legacy/'))
+  t.ok(legacy.length > 5)
+  for (const file of legacy) {
+    const folder = file.replace(/(?<=\/legacy\/).*/, '')
+    const importers = new Set(imports.flatMap(({ from, to }) => (to === file && !from.startsWith(folder) ? from : [])))
+    t.equal(importers.size, 1, `lib/${file} has one importer`, { importers: [...importers] })
+    const [header = ''] = read(file).split('*/')
+    t.ok(
+      Object.keys(capabilities).some((name) => header.includes(`\`${name}\``)),
+      `lib/${file} says below which capability it is needed`,
+    )
+  }
+})
+
 t.test('no two features import each other, also not through others', async (t) => {
   const next = new Map<string, string[]>()
   for (const { from, to } of imports) {
