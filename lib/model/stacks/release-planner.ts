@@ -2,7 +2,7 @@
  * Orders the steps of a release, which is one deploy of a stack. It does no I/O: the leader executes the steps, or the client
  * does with older managers (below feature level 7). An address (an HTTP route or a published port) moves to another service only
  * once that service works. A volume's next user starts only after the previous one has stopped; this is a "takeover". Nothing is
- * pruned before all services work, which a `prove` step waits for.
+ * pruned before all services work, which a `prove` step waits for. `./restoring-steps` has the steps after a failure.
  * A service's "claims" are the routes, ports and volumes that it uses. `claimsConflict` means that two services want the same
  * address, and `cannotRunTogether` that their tasks need the same volume or host port. A "guard" is an access rule on a route.
  */
@@ -22,19 +22,16 @@ import { formatClaim } from '../traffic/port.js'
 import { routeFinder } from '../traffic/route-guards.js'
 import { withInterimSpecs } from './legacy/interim-steps.js'
 import { dependenciesOf, MigrationOrder } from './migration-order.js'
-import {
-  type FoundService,
-  type IntendedService,
-  isMigrationStep,
-  type ReleaseAction,
-  type ReleaseIntent,
-  type ReleasePhase,
-  type ReleaseStep,
-  type RunFailure,
-  type RunProgress,
-  type ServiceTakeover,
-  writtenBy,
+import type {
+  FoundService,
+  IntendedService,
+  ReleaseAction,
+  ReleaseIntent,
+  ReleasePhase,
+  ReleaseStep,
+  ServiceTakeover,
 } from './release-run.js'
+import { removalWaves } from './removal-waves.js'
 
 const noClaims: ServiceClaims = { routes: [], published: [], bound: [], volumes: [] }
 
@@ -128,7 +125,7 @@ export class ReleasePlanner {
   /** The steps of a release in which nothing fails. */
   steps(): readonly ReleaseStep[] {
     const { isDetached, sharesAddresses } = this.intent
-    const roles = this.#addressHolders()
+    const roles = this.addressHolders()
     const { late, lenders, blockers, split, movesGuard } = roles
     const vacating = this.#vacateVolumes()
     const writes = this.#writes(roles, vacating)
@@ -176,43 +173,6 @@ export class ReleasePlanner {
       : this.wantedBesides(name)
           .flatMap(addressesIn)
           .filter((each) => claimed.includes(each))
-  }
-
-  /** The steps after a failure. They undo only unfinished takeovers: other updates continue, and nothing is pruned. */
-  restoringSteps(run: RunProgress, failure: RunFailure): readonly ReleaseStep[] {
-    const end = { type: 'end', phase: 'done' } as const
-    if (run.steps.slice(0, failure.at).some(({ type }) => type === 'prove')) return [end]
-    const { early, late } = this.#addressHolders()
-    const begun = new Set(run.steps.slice(0, failure.at + 1).map((step) => 'name' in step && step.takeover))
-    const stopped = this.takeovers.filter(
-      ({ name }) => begun.has(name) || this.intent.inherited.some((each) => each.name === name),
-    )
-    const retained = [...this.pruned, ...late].filter((name) => !stopped.some((each) => each.name === name))
-    const untried = this.takeovers.flatMap((each) => each.untried)
-    const failed = run.steps[failure.at]
-    const held = isMigrationStep(failed) ? failed.migration.held : []
-    return [
-      ...inPhase('restoring', [
-        ...noteIf(held.length > 0, `${held.join(', ')}: not updated, because the migration has not succeeded`, 'rollout'),
-        ...noteIf(
-          retained.length > 0,
-          `${retained.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`,
-        ),
-      ]),
-      ...stopped
-        .filter(({ name }) => !untried.includes(name))
-        .flatMap((takeover) => inPhase('restoring', this.#restore(takeover, run, failure), takeover.name)),
-      ...inPhase('restoring', this.intent.sharesAddresses ? [] : early.map((name) => ({ type: 'return-routes', name }))),
-      end,
-    ]
-  }
-
-  /** The steps after a failure that has left out only removals. */
-  stepsWithoutRemovals({ steps, results }: RunProgress): readonly ReleaseStep[] {
-    const names = steps.slice(results.length).flatMap((step) => (step.type === 'remove' ? step.name : []))
-    const text = `${names.join(', ')}: not removed, because the deploy ended first; prune with a later deploy`
-    const warning = { type: 'warning', about: 'prune', text, phase: 'pruning' } as const
-    return [...(names.length > 0 ? [warning] : []), { type: 'end', phase: 'done', isWritten: true }]
   }
 
   /** The routes that the service had, and that other services want. */
@@ -298,7 +258,7 @@ export class ReleasePlanner {
     return this.wanted(taker).routes.some((key) => routeFinder(routes)(key) !== undefined && isNew(key))
   }
 
-  #addressHolders(): AddressHolders {
+  addressHolders(): AddressHolders {
     const givers = this.#givers
     // Without their route, a broader route would serve its path with no access rules.
     const guarding = givers.filter((name) => {
@@ -369,7 +329,7 @@ export class ReleasePlanner {
       name !== owner &&
       mode?.job === undefined &&
       cannotRunTogether(claimed, this.wanted(name)) &&
-      !this.#alreadyShares(claimed, name)
+      !this.alreadyShares(claimed, name)
         ? name
         : [],
     )
@@ -379,7 +339,7 @@ export class ReleasePlanner {
    * True if the service already used that volume or port before the release, unless an earlier deploy has stopped it ("set it
    * aside").
    */
-  #alreadyShares(claimed: ServiceClaims, name: string): boolean {
+  alreadyShares(claimed: ServiceClaims, name: string): boolean {
     const found = this.found.get(name)
     return found !== undefined && !isSetAside(found.spec) && cannotRunTogether(claimed, this.initialClaims(name))
   }
@@ -458,64 +418,6 @@ export class ReleasePlanner {
       ...(wave === waves.at(-1) ? [] : [{ type: 'wait', until: 'removed', names: wave } as const]),
     ])
   }
-
-  /**
-   * The steps that undo a takeover after a failure: remove the new successors and restart the stopped service, unless a successor
-   * works or still has its port or volume.
-   */
-  #restore(
-    { name, successors, untried, undo }: ServiceTakeover,
-    run: RunProgress,
-    { at, verdicts }: RunFailure,
-  ): readonly ReleaseAction[] {
-    const written = writtenBy(run, 'write')
-    const writeOf = (each: string) =>
-      run.steps
-        .slice(0, at + 1)
-        .filter((step) => step.type === 'write')
-        .find((step) => step.name === each)
-    const staysStopped = (reason: string) => noteIf(!written.has(name), `${name} stays stopped, because ${reason}`)
-    // A verdict is the `prove` step's result for one service. Without an error, that service works.
-    const verdictOn = (each: string) => verdicts.find((verdict) => verdict.name === each)
-    if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error && !writeOf(each)?.awaits))
-      return staysStopped(`${successors.join(', ')} has taken its place`)
-    // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
-    const holder = successors
-      .filter((each) => this.found.has(each) && !untried.includes(each))
-      .find(
-        (each) =>
-          this.#alreadyShares(this.initialClaims(name), each) ||
-          (written.has(each) && verdictOn(each)?.error?.code !== 'ERR_SKEIN_ROLLED_BACK'),
-      )
-    if (holder !== undefined)
-      return staysStopped(`${holder} still has its port or its volume; to go back, deploy the earlier files`)
-    // The failed write counts too, because it may succeed after its deadline.
-    const created = successors.filter((each) => untried.includes(each) || (!this.found.has(each) && writeOf(each)))
-    return [
-      ...created.map((each) => ({ type: 'remove', name: each }) as const),
-      ...(created.length > 0 ? [{ type: 'wait', until: 'removed', names: created } as const] : []),
-      // An earlier deploy may have left a successor of its own, which still has the volume.
-      isSetAside(undo)
-        ? note(`${name} stays stopped, as an earlier deploy left it; to go back, deploy the earlier files with --prune`)
-        : { type: 'restart', name },
-    ]
-  }
-}
-
-/** Each service is removed after the services that depend on it. */
-export function removalWaves<Each extends { readonly spec: ServiceSpec }>(
-  services: readonly Each[],
-): readonly (readonly Each[])[] {
-  const waves: (readonly Each[])[] = []
-  for (let left = services; left.length > 0; ) {
-    const needed = new Set(left.flatMap(({ spec }) => dependenciesOf(spec)))
-    const free = left.filter(({ spec }) => !needed.has(spec.name))
-    // Two concurrent writes can close a cycle, which has no order.
-    const wave = free.length > 0 ? free : left
-    waves.push(wave)
-    left = left.filter((service) => !wave.includes(service))
-  }
-  return waves
 }
 
 /**
@@ -530,14 +432,14 @@ function addressesIn({ routes, published }: ServiceClaims): readonly string[] {
   return [...routes, ...published.map(formatClaim)]
 }
 
-function inPhase(phase: ReleasePhase, actions: readonly ReleaseAction[], takeover?: string): readonly ReleaseStep[] {
+export function inPhase(phase: ReleasePhase, actions: readonly ReleaseAction[], takeover?: string): readonly ReleaseStep[] {
   return actions.map((action) => ({ ...action, phase, ...(takeover !== undefined && { takeover }) }))
 }
 
-function note(text: string, about: 'prune' | 'handover' | 'rollout' = 'handover'): ReleaseAction {
+export function note(text: string, about: 'prune' | 'handover' | 'rollout' = 'handover'): ReleaseAction {
   return { type: 'note', about, text }
 }
 
-function noteIf(applies: boolean, ...args: Parameters<typeof note>): readonly ReleaseAction[] {
+export function noteIf(applies: boolean, ...args: Parameters<typeof note>): readonly ReleaseAction[] {
   return applies ? [note(...args)] : []
 }

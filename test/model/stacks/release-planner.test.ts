@@ -15,6 +15,7 @@ import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { sharedVolumeWarnings } from '../../../lib/model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../lib/model/stacks/release-planner.js'
 import type { IntendedService, ReleaseStep } from '../../../lib/model/stacks/release-run.js'
+import { restoringSteps } from '../../../lib/model/stacks/restoring-steps.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
 type ServicesByName = Record<string, Partial<ServiceSpec>>
@@ -82,7 +83,7 @@ t.test(
         const failure = { at: failed, error: { code: '', message: '', detail: {} }, verdicts: [] }
         const [done, restoring] = [
           outline(steps.slice(0, failed + 1)),
-          outline(planner.restoringSteps({ steps, results }, failure)),
+          outline(restoringSteps(planner, { steps, results }, failure)),
         ]
         // Recovery is needed only if a was stopped to free its volume, and b has not been proven to work.
         const isTakeoverUnfinished = /^(stop|remove) a/.test(done) && !outline(steps.slice(0, failed)).includes('prove')

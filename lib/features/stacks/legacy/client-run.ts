@@ -7,6 +7,7 @@
 import type { Workflow } from '../../../control/client/workflow.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { endsProven, nextStep, type ReleaseIntent, withFailure } from '../../../model/stacks/release-run.js'
+import { restoringSteps } from '../../../model/stacks/restoring-steps.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import type { DeployRecord } from '../deploy/deploy-record.js'
 import type { PreparedDeploy } from '../deploy/prepare.js'
@@ -46,7 +47,7 @@ export async function runInClient(
       cause ??= error
       run = run.failure
         ? { ...run, results: [...run.results, { error: storedError(error) }] }
-        : withFailure(run, failure, planner.restoringSteps(run, failure))
+        : withFailure(run, failure, restoringSteps(planner, run, failure))
     }
   }
   report.catchUp(run)

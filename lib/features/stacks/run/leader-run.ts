@@ -35,6 +35,7 @@ import {
   type ReleaseStepResult,
   writtenBy,
 } from '../../../model/stacks/release-run.js'
+import { restoringSteps, stepsWithoutRemovals } from '../../../model/stacks/restoring-steps.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -167,7 +168,7 @@ class LeaderRun {
       const isRefused = step.type === 'prove' && !stop.signal.aborted && failure.verdicts.every((each) => !each.error)
       const isWritten =
         supports(store.view().cluster, 'submittedSpecs') && !hasUpdatesLeft(run) && !isTakingOver(run) && !isRefused
-      const restoring = isWritten ? this.#planner.stepsWithoutRemovals(run) : this.#planner.restoringSteps(run, failure)
+      const restoring = isWritten ? stepsWithoutRemovals(run) : restoringSteps(this.#planner, run, failure)
       return { op: 'release.fail', ...this.#ref, failure, restoring }
     } finally {
       unsubscribe?.()
