@@ -1,45 +1,34 @@
 /**
- * Serves the workers' sessions during one leader term. It registers nodes, replies to their heartbeats, streams their task
- * assignments, and writes their status reports to the store. The assignments also carry the catalog: the routes and reachable
- * tasks that each node's proxy needs. A term cannot be restarted.
+ * Serves the workers' sessions during one leader term. It registers nodes, replies to their heartbeats, and writes their status
+ * reports to the store. `./assignment-streams` sends them their tasks. A term cannot be restarted.
  */
 
-import { isDeepStrictEqual } from 'node:util'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
-import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import { supports } from '../../model/capabilities.js'
 import { isNodeRejected } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
-import { levelOf } from '../../model/level.js'
-import { checkNodeDescription, descriptionAtLevel } from '../../model/nodes/check-node.js'
-import type { NodeDescription } from '../../model/nodes/node.js'
-import { changesHealth, isDelayed } from '../../model/spec/health.js'
-import { canAdvance, isOtherTask, type TaskState, taskId } from '../../model/tasks/task.js'
+import { checkNodeDescription } from '../../model/nodes/check-node.js'
+import { changesHealth } from '../../model/spec/health.js'
+import { canAdvance } from '../../model/tasks/task.js'
 import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
-import type { Endpoints } from '../../protocol/contract/networks.js'
-import {
-  type Assignments,
-  type BeatResponse,
-  type ManagerAddress,
-  type ObservationReport,
-  reportedStates,
-  type SessionHello,
-  type SessionOpened,
-  type TaskReport,
+import type {
+  Assignments,
+  BeatResponse,
+  ObservationReport,
+  SessionHello,
+  SessionOpened,
+  TaskReport,
 } from '../../protocol/contract/peers/session.js'
 import type { GossipTableView, TaskStatusRow } from '../../protocol/contract/peers/worker-rows.js'
-import { storedPartOf } from '../../protocol/contract/peers/worker-rows.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { RecordChange, Store } from '../../protocol/store/index.js'
-import { AssignmentFeed, type OpenSecret } from './assignments.js'
+import { AssignmentStreams, type StreamDeps } from './assignment-streams.js'
 import { AwakeTime } from './awake-time.js'
-import { BudgetSource } from './budget-source.js'
-import { CatalogSource } from './catalog-source.js'
 import { NodeContacts } from './contacts.js'
+import { DeferredDescriptions } from './deferred-descriptions.js'
 import type { DialResult } from './exit-probes.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LateBoots } from './late-boots.js'
@@ -47,20 +36,17 @@ import { LeaderConfirmation } from './leader-confirmation.js'
 import { type MembershipView, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
 import { hasTroubledTasks, ReportWatermarks } from './report-watermarks.js'
-import { RetentionSource } from './retention-source.js'
 import { ReusedIds } from './reused-ids.js'
 import { followRows } from './row-follower.js'
 import { WorkerSessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
+import { updatesOf } from './task-reports.js'
 
-export interface DispatcherDeps {
+export interface DispatcherDeps extends StreamDeps {
   readonly store: Pick<Store, 'view' | 'onChange' | 'submit'> & Partial<Pick<Store, 'onWrite'>>
-  readonly clock: Clock
   readonly random: Random
   /** The cluster's present settings. */
   settings(): HeartbeatSettings
-  /** Where managers can be reached now. */
-  managers(): readonly ManagerAddress[]
   /** Liveness according to SWIM. If omitted, only sessions and links provide evidence. */
   readonly membership?: MembershipView | undefined
   /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
@@ -69,37 +55,20 @@ export interface DispatcherDeps {
   readonly confirm?: (() => Promise<void>) | undefined
   /** The rate limit on worker registrations. */
   readonly admission?: RegistrationLimitOptions | undefined
-  /** Decrypts the secrets that tasks need. If omitted, no secret can be delivered. */
-  readonly openSecret?: OpenSecret | undefined
   /** Task states that workers gossip. If omitted, states arrive only through sessions. */
   readonly rows?: GossipTableView<TaskStatusRow> | undefined
   /** The leader's time. Default: the wall clock. */
   readonly time?: { now(): number } | undefined
   /** Called when a node has reported up to a time that a planner has requested. */
   readonly onReported?: (() => void) | undefined
-  /** Watches the ports that nodes have chosen for their tasks, which go into the catalog. */
-  readonly watchEndpoints?: Endpoints['watch'] | undefined
 }
 
 type NodeStatus = Extract<Op, { op: 'node.status' }>
-
-interface Stream {
-  readonly session: string
-  readonly feed: AssignmentFeed
-  woken: Deferred<void>
-  /** Ids of the node's tasks that changed since the last message. */
-  readonly changed: Set<string>
-}
 
 /** The deadline of the dispatcher's proposals. A proposal that misses it counts as failed and is retried. */
 const proposeMs = 5_000
 /** Descriptions are large; this many fit one command. */
 const nodesPerProposal = 100
-
-/** Changes of the catalog within this time reach the workers in one message. Every such message goes to every node. */
-const catalogBatchMs = 25
-
-const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
 export class DispatcherTerm {
   /** For each node, the time up to which all failures of its tasks are in the store. Rollouts wait for it. */
@@ -107,7 +76,7 @@ export class DispatcherTerm {
   readonly #deps: DispatcherDeps
   readonly #sessions: WorkerSessions
   readonly #admission: RegistrationLimit
-  readonly #streams = new Map<string, Stream>()
+  readonly #streams: AssignmentStreams
   readonly #nodes: StatusBatch<string, NodeStatus>
   readonly #tasks: StatusBatch<number, TaskObservation>
   readonly #watch: NodeWatch
@@ -118,26 +87,12 @@ export class DispatcherTerm {
   /** When each node was last replied to. A node that gets no replies stops some of its tasks by itself (self-fencing). */
   readonly #contacts: NodeContacts
   readonly #confirmation: LeaderConfirmation | undefined
-  /**
-   * By node, full descriptions with fields that could not be stored at feature level `level`. They are recorded once the level
-   * rises.
-   */
-  readonly #deferredDescriptions = new Map<
-    string,
-    { readonly session: string; readonly description: NodeDescription; readonly level: number }
-  >()
+  readonly #descriptions: DeferredDescriptions
   readonly #ending = new AbortController()
-  readonly #catalog = new CatalogSource((id) => this.#deps.openSecret?.(id))
   /** After a reboot of the whole cluster, records missing nodes as shut down instead of merely down. */
   readonly #lateBoots = new LateBoots()
-  /** Each service's `availability.minRunning`, for drivers whose tasks another system may evict. */
-  readonly #budgets = new BudgetSource()
-  /** The stopped containers that nodes must keep for reuse. */
-  readonly #retention = new RetentionSource()
   readonly #reusedIds = new ReusedIds()
-  #cancelCatalog: (() => void) | undefined
-  #followsPorts = false
-  #cleanups: (() => void)[] = []
+  #unsubscribe: (() => void) | undefined
   #following: Promise<void> = Promise.resolve()
 
   constructor(deps: DispatcherDeps) {
@@ -159,6 +114,8 @@ export class DispatcherTerm {
       merge: (was, next) => (canAdvance(was.state, next.state) || changesHealth(was, next) ? next : was),
       propose: (updates) => this.#submit([{ op: 'tasks.observe', updates }]),
     })
+    this.#streams = new AssignmentStreams(deps, this.#reusedIds, this.#ending.signal)
+    this.#descriptions = new DeferredDescriptions(deps.store, this.#sessions, (status) => this.#nodes.add([[status.id, status]]))
     this.#watch = new NodeWatch({
       clock: deps.clock,
       awake: this.#awake,
@@ -168,7 +125,7 @@ export class DispatcherTerm {
       settings: () => deps.settings(),
       view: () => deps.store.view(),
       record: (id, state, message) => this.#nodes.add([[id, { op: 'node.status', id, state, message }]]),
-      lost: (node) => this.#wake(node),
+      lost: (node) => this.#streams.wake(node),
     })
   }
 
@@ -190,13 +147,8 @@ export class DispatcherTerm {
       // The nodes then stay recorded as ready, but their silence is still detected.
     })
     this.#reusedIds.begin(store.view())
-    this.#catalog.begin(store.view())
-    this.#retention.begin(store.view())
-    for (const { id, spec } of store.view().services()) this.#budgets.set(id, spec)
-    void this.#followPorts()
-    this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
-    this.#followNamespaces()
-    this.#followRoutedNetworks()
+    this.#streams.begin()
+    this.#unsubscribe = store.onChange((changes) => this.#changed(changes))
     this.#watch.begin()
     this.#confirmation?.begin(this.#deps.settings().heartbeatMs)
     this.#following = this.#followRows()
@@ -205,12 +157,12 @@ export class DispatcherTerm {
   /** Closes every session. Resolves when all work of this term has finished. */
   async end(): Promise<void> {
     this.#ending.abort()
-    for (const cleanup of this.#cleanups.splice(0)) cleanup()
-    this.#cancelCatalog?.()
+    this.#unsubscribe?.()
+    this.#streams.end()
     this.#watch.end()
     this.#awake.stop()
     this.#confirmation?.end()
-    for (const node of this.#streams.keys()) this.#wake(node)
+    this.#streams.wakeAll()
     await Promise.all([this.#nodes.close(notLeading()), this.#tasks.close(notLeading()), this.#following])
   }
 
@@ -228,17 +180,17 @@ export class DispatcherTerm {
     // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
     this.#contacts.recordResponse(node)
     // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
-    await this.#tasks.add(this.#updatesOf(node, reports).updates)
+    await this.#tasks.add(updatesOf(this.#deps.store.view(), node, reports, this.#reusedIds).updates)
     this.#reported.add(node)
     const session = this.#sessions.register(node, clock.now())
     this.#watch.registered(node)
-    this.#wake(node)
+    this.#streams.wake(node)
     const status: NodeStatus = {
       op: 'node.status',
       id: node,
       state: 'ready',
       message: legacyNodeText.ready,
-      description: this.#recordable(node, session, checked),
+      description: this.#descriptions.recordable(node, session, checked),
       address,
     }
     try {
@@ -257,38 +209,10 @@ export class DispatcherTerm {
     return { session, heartbeatMs, managers: this.#deps.managers() }
   }
 
-  /**
-   * Strips the fields that the cluster's feature level does not support yet. Older managers would drop them, and their tables
-   * would diverge.
-   */
-  #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
-    const level = levelOf(this.#deps.store.view().cluster)
-    const known = descriptionAtLevel(description, level)
-    if (isDeepStrictEqual(known, description)) this.#deferredDescriptions.delete(node)
-    else this.#deferredDescriptions.set(node, { session, description, level })
-    return known
-  }
-
-  #recordDeferredDescriptions(): void {
-    const now = levelOf(this.#deps.store.view().cluster)
-    for (const [id, { session, description: fullDescription, level }] of this.#deferredDescriptions) {
-      if (now <= level) continue
-      if (!this.#sessions.holds(id, session)) {
-        this.#deferredDescriptions.delete(id)
-        continue
-      }
-      const description = this.#recordable(id, session, fullDescription)
-      // After a failure the node's next registration brings the fields. Until then the node rejects what it cannot run.
-      this.#nodes
-        .add([[id, { op: 'node.status', id, state: 'ready', message: legacyNodeText.ready, description }]])
-        .catch(() => {})
-    }
-  }
-
   beat(node: string, session: string, agoMs = 0, observation?: ObservationReport): BeatResponse {
     this.#markAlive(node, session, agoMs)
     this.#contacts.recordResponse(node)
-    this.#sendWithheldTasks(node, session)
+    this.#streams.sendWithheldTasks(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     // Asks the worker to list the tasks that it could not observe. Below feature level 8 the heartbeat may pass a manager that
     // refuses the field.
@@ -300,19 +224,8 @@ export class DispatcherTerm {
     return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(wantsObservation && { observe }) }
   }
 
-  /**
-   * Sends the tasks that were withheld because the worker might have older tasks with the same ids. A heartbeat after the full
-   * task list shows that the worker has received that list.
-   */
-  #sendWithheldTasks(node: string, session: string): void {
-    const stream = this.#streams.get(node)
-    if (stream?.session !== session || !this.#reusedIds.clear(node)) return
-    for (const task of this.#deps.store.view().tasksOfNode(node)) stream.changed.add(taskId(task))
-    this.#wake(node)
-  }
-
   catalogEntry(service: string): CatalogService | undefined {
-    return this.#catalog.service(service)
+    return this.#streams.catalog.service(service)
   }
 
   /** Milliseconds during which no leader can have replied to the node. */
@@ -324,37 +237,14 @@ export class DispatcherTerm {
     return !this.#reported.has(node)
   }
 
-  /** If the agent opens a second stream for the session, the first stream ends. */
-  async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
-    this.#requireSession(node, session)
-    const isWithheld = (task: string): boolean => this.#reusedIds.isWithheld(node, task)
-    const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#deps.store.view(), node)]
-    const feed = new AssignmentFeed(node, this.#deps.openSecret, this.#catalog.reader(), budgets, isWithheld, retention)
-    const stream: Stream = { session, feed, woken: deferred(), changed: new Set() }
-    this.#wake(node)
-    this.#streams.set(node, stream)
-    const onAbort = (): void => stream.woken.resolve()
-    signal.addEventListener('abort', onAbort)
-    try {
-      yield feed.complete(this.#deps.store.view(), this.#deps.managers())
-      while (!signal.aborted && this.#streams.get(node) === stream) {
-        this.#requireSession(node, session)
-        const message = feed.difference(this.#deps.store.view(), this.#deps.managers(), stream.changed)
-        stream.changed.clear()
-        if (message !== undefined) yield message
-        else await stream.woken.promise
-        stream.woken = deferred()
-      }
-    } finally {
-      signal.removeEventListener('abort', onAbort)
-      if (this.#streams.get(node) === stream) this.#streams.delete(node)
-    }
+  assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
+    return this.#streams.open(node, session, signal, () => this.#requireSession(node, session))
   }
 
   async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
     // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
     if (!this.#sessions.hasLeft(node, session)) this.#markAlive(node, session)
-    const { updates, forget } = this.#updatesOf(node, reports)
+    const { updates, forget } = updatesOf(this.#deps.store.view(), node, reports, this.#reusedIds)
     const settle = this.watermarks.reporting(node)
     try {
       await this.#tasks.add(updates)
@@ -366,42 +256,10 @@ export class DispatcherTerm {
     return { forget }
   }
 
-  /** Splits a worker's reports into updates to record and ids of tasks that the worker must forget. */
-  #updatesOf(
-    node: string,
-    reports: readonly TaskReport[],
-  ): { readonly updates: readonly (readonly [number, TaskObservation])[]; readonly forget: readonly string[] } {
-    const view = this.#deps.store.view()
-    const forget: string[] = []
-    const updates: [number, TaskObservation][] = []
-    for (const report of reports) {
-      const { id, state } = report
-      if (!workerStates.has(state)) {
-        throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `report of ${id}: a worker may not report the state ${state}`, {
-          path: 'reports.state',
-        })
-      }
-      const task = view.taskById(id)
-      // After recovery from older state, a task id may have been reissued to another node. This worker must then stop its copy.
-      if (task === undefined || task.node !== node) {
-        forget.push(id)
-        continue
-      }
-      // The worker replaces that task when it receives the assignment.
-      if (isOtherTask(task, report) || this.#reusedIds.isWithheld(node, id)) continue
-      const update = { task: task.handle, ...storedPartOf(report) }
-      // Older managers would skip a change of health, and their tables would diverge.
-      const capability = isDelayed(task) || isDelayed(update) ? 'delayedStarts' : 'containers'
-      const isHealthChange = supports(view.cluster, capability) && changesHealth(task, update)
-      if (canAdvance(task.observed, state) || isHealthChange) updates.push([task.handle, update])
-    }
-    return { updates, forget }
-  }
-
   async leave(node: string, session: string, tasks?: 'keep'): Promise<void> {
     this.#requireSession(node, session)
     this.#sessions.leave(node, session)
-    this.#wake(node)
+    this.#streams.wake(node)
     try {
       await this.#nodes.add([
         [
@@ -443,73 +301,10 @@ export class DispatcherTerm {
     await followRows({ rows, clock, view: () => store.view(), record, isDoubtful }, this.#ending.signal)
   }
 
-  /** Workers delete the logs of a removed namespace, and follow its `blockMetadata`. */
-  #followNamespaces(): void {
-    const { store } = this.#deps
-    if (store.onWrite === undefined) return
-    let known = [...store.view().namespaces()]
-    const compare = (): void => {
-      const removed = known.filter(({ id, name }) => store.view().namespace(name)?.id !== id).map(({ id }) => id)
-      known = [...store.view().namespaces()]
-      for (const { feed, woken } of removed.length > 0 ? this.#streams.values() : []) {
-        feed.removedNamespaces.push(...removed)
-        woken.resolve()
-      }
-      if (this.#catalog.readNamespaces(store.view())) this.#sendCatalogSoon()
-    }
-    this.#cleanups.push(store.onWrite(['namespace'], compare))
-  }
-
-  #followRoutedNetworks(): void {
-    const { store } = this.#deps
-    if (store.onWrite === undefined) return
-    const isInUse = (): boolean => store.view().hasRoutedNetworks || store.view().routedNodes().length > 0
-    let wasInUse = isInUse()
-    const refresh = (): void => {
-      if (!wasInUse && !isInUse()) return
-      wasInUse = isInUse()
-      for (const { feed } of this.#streams.values()) feed.isRoutedPlanStale = true
-      this.#sendCatalogSoon()
-    }
-    this.#cleanups.push(store.onWrite(['network', 'node', 'routedNode', 'routedBlock'], refresh))
-  }
-
   #changed(changes: readonly RecordChange[]): void {
-    if (this.#deferredDescriptions.size > 0) this.#recordDeferredDescriptions()
-    const touched = new Set<string>()
-    for (const change of changes) {
-      if (change.kind === 'task') {
-        const task = change.type === 'set' ? change.object : change.was
-        if (task.node === undefined) continue
-        touched.add(task.node)
-        this.#streams.get(task.node)?.changed.add(taskId(task))
-      }
-      if (change.kind === 'service' && this.#budgets.apply(change)) for (const node of this.#streams.keys()) touched.add(node)
-      if (change.kind !== 'node') continue
-      this.#nodeChanged(change)
-      // Wake all streams only if the manager list may have changed. Doing so for each joining worker would take quadratic time.
-      if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
-    }
-    if (this.#retention.apply(this.#deps.store.view(), changes)) this.#sendCatalogSoon()
-    for (const node of touched) this.#wake(node)
-    if (this.#catalog.apply(this.#deps.store.view(), changes)) this.#sendCatalogSoon()
-  }
-
-  /** Begins with the catalog's first entry, so that a cluster without ports does not pay for the watch. */
-  async #followPorts(): Promise<void> {
-    if (this.#followsPorts || this.#catalog.isEmpty) return
-    this.#followsPorts = true
-    const { signal } = this.#ending
-    for await (const changes of this.#deps.watchEndpoints?.({ signal }) ?? [])
-      for (const { next } of changes) if (next && !signal.aborted && this.#catalog.setPorts(next)) this.#sendCatalogSoon()
-  }
-
-  #sendCatalogSoon(): void {
-    void this.#followPorts()
-    this.#cancelCatalog ??= this.#deps.clock.after(catalogBatchMs, () => {
-      this.#cancelCatalog = undefined
-      for (const node of this.#streams.keys()) this.#wake(node)
-    })
+    this.#descriptions.recordIfLevelRose()
+    for (const change of changes) if (change.kind === 'node') this.#nodeChanged(change)
+    this.#streams.apply(changes)
   }
 
   #nodeChanged(change: Extract<RecordChange, { kind: 'node' }>): void {
@@ -524,10 +319,6 @@ export class DispatcherTerm {
 
   #leaderMs(): number {
     return this.#deps.time?.now() ?? this.#deps.clock.wallMs()
-  }
-
-  #wake(node: string): void {
-    this.#streams.get(node)?.woken.resolve()
   }
 
   #markAlive(node: string, session: string, agoMs = 0): void {
@@ -560,12 +351,6 @@ export class DispatcherTerm {
     const message = `node ${node}: this cluster has no record of it; start it with an empty directory and a join string`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'node', ref: node })
   }
-}
-
-function concernsManagers(change: Extract<RecordChange, { kind: 'node' }>): boolean {
-  const next = change.type === 'set' ? change.object : undefined
-  if (change.was?.role !== 'manager' && next?.role !== 'manager') return false
-  return change.was?.role !== next?.role || change.was?.address !== next?.address
 }
 
 export function notLeading(): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
