@@ -1,14 +1,47 @@
+/**
+ * Holds the secrets and configs of this node's tasks, in memory only, until the manager withdraws them. Drivers are responsible
+ * for the copies given to tasks.
+ */
+
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { concatBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import type { PayloadKind, PayloadRef } from '../../model/data/payload.js'
-import type { AssignedPayload } from '../../protocol/contract/peers/session.js'
+import type { AssignedPayload, AssignedTask, Assignments } from '../../protocol/contract/peers/session.js'
+import { isStopWanted } from './task-states.js'
 
-/**
- * Holds the secrets or the configs of this node's tasks, in memory only, until the manager withdraws them. Values are zeroed when
- * they are dropped. Drivers are responsible for the copies given to tasks.
- */
+export class NodePayloads {
+  readonly #secrets = new PayloadVault('secret')
+  readonly #configs = new PayloadVault('config')
+
+  apply({ type, set, secrets = [], dropSecrets = [], configs = [], dropConfigs = [] }: Assignments): void {
+    if (type === 'complete') {
+      this.keepOnlyOf(set)
+      this.#secrets.beginAnew()
+      this.#configs.beginAnew()
+    }
+    this.#secrets.drop(dropSecrets)
+    this.#secrets.take(secrets)
+    this.#configs.drop(dropConfigs)
+    this.#configs.take(configs)
+  }
+
+  /** Drops all secrets and configs except those of the given tasks that are neither stopping nor ended. */
+  keepOnlyOf(tasks: readonly AssignedTask[]): void {
+    const wanted = tasks.filter(({ desired, ended }) => !isStopWanted(desired) && ended === undefined)
+    this.#secrets.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.secrets.map(({ id }) => id))))
+    this.#configs.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.configs.map(({ id }) => id))))
+  }
+
+  async gather({ id, spec }: AssignedTask, signal: AbortSignal) {
+    const configs = await this.#configs.gather(id, spec.configs, signal)
+    // Copy the secrets last, so that the copies do not sit in memory during another wait.
+    return { configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
+  }
+}
+
+/** The values of one kind of payload. They are zeroed when they are dropped. */
 export class PayloadVault {
   readonly #kind: PayloadKind
   /** Values by id. Undefined means that the cluster cannot provide the value. */

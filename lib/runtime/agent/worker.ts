@@ -10,7 +10,6 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Moment } from '../../base/moment.js'
 import type { Random } from '../../base/random.js'
-import { invokeCallback } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { isFailing } from '../../model/spec/health.js'
@@ -19,19 +18,19 @@ import { outlivesPeer } from '../../model/tasks/outliving.js'
 import { isOtherTask, isTerminal, taskStateRank } from '../../model/tasks/task.js'
 import { emptyCatalog } from '../../model/traffic/catalog.js'
 import type { AssignedTask, Assignments, TaskReport } from '../../protocol/contract/peers/session.js'
-import type { KeptLog, Unit } from '../drivers/driver.js'
-import { isSecondUse } from '../drivers/driver-users.js'
+import type { Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
-import { callDriver, type DriverCaller, requireMapByTask } from './driver-calls.js'
+import type { DriverCaller } from './driver-calls.js'
 import type { TaskPayloads } from './driver-input.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
 import { ObservationTracker } from './observer.js'
-import { PayloadVault } from './payload-vault.js'
+import { NodePayloads } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeErrors } from './probe-errors.js'
 import type { StatusReporter } from './reporter.js'
 import type { LogCollector } from './retained-logs/collector.js'
+import { EarlierLogs } from './retained-logs/earlier-logs.js'
 import { canContinue, isAsAssigned } from './same-task.js'
 import type { DiskWatch } from './stored/disk-watch.js'
 import { afterRestart, mayRun, newReport, recoverWith } from './stored/recovery.js'
@@ -91,10 +90,8 @@ export class AgentWorker {
   /** Tasks being removed, each with any new assignment that has arrived for its id meanwhile. */
   readonly #removing = new Map<string, AssignedTask | undefined>()
   readonly #removals = new Set<Promise<void>>()
-  /** Logs of unknown tasks from before this start. The next complete assignment decides which logs stay. */
-  readonly #retainedLogs = new Map<string, KeptLog>()
-  readonly #secrets = new PayloadVault('secret')
-  readonly #configs = new PayloadVault('config')
+  readonly #earlierLogs: EarlierLogs
+  readonly #payloads = new NodePayloads()
   readonly #fence: Fence
   readonly #generic: GenericPool
   readonly #ending = new AbortController()
@@ -103,6 +100,7 @@ export class AgentWorker {
 
   constructor(options: WorkerOptions) {
     this.#options = options
+    this.#earlierLogs = new EarlierLogs(options.logger)
     this.writes = new TaskWrites(options)
     this.observer = new ObservationTracker({
       clock: options.clock,
@@ -129,7 +127,7 @@ export class AgentWorker {
     const { db } = this.#options
     const rows = await db.load()
     const units = await this.#recover(rows)
-    await this.#findRetainedLogs()
+    await this.#earlierLogs.find(this.#options.drivers.all(), this.#driverCaller)
     await this.#options.folders?.open(() =>
       Array.from(this.#runners.values(), ({ task, report }) => ({ task, hasEnded: isTerminal(report.state) })),
     )
@@ -199,7 +197,7 @@ export class AgentWorker {
    */
   async apply(assignments: Assignments): Promise<void> {
     if (this.#closing) return
-    this.#applyPayloads(assignments)
+    this.#payloads.apply(assignments)
     this.#applyBudgets(assignments)
     this.#applyRetention(assignments)
     this.#purgeLogs(assignments)
@@ -217,7 +215,7 @@ export class AgentWorker {
       if (db.hasForgotten && set.length > 0)
         logger.warn({ tasks: set.length }, 'the task table in db/ was damaged; tasks that may have started are replaced')
       await this.writes.awaitBriefly(db.filled())
-      this.#dropRetainedLogs()
+      this.#earlierLogs.removeUnclaimed()
       this.#options.folders?.sweep()
     }
     const wanted = new Set(set.map(({ id }) => id))
@@ -284,7 +282,7 @@ export class AgentWorker {
   sessionEnded(): void {
     this.observer.sessionEnded()
     const running = [...this.#runners.values()].filter(({ report }) => !isTerminal(report.state))
-    this.#keepPayloadsOf(running.map(({ task }) => task))
+    this.#payloads.keepOnlyOf(running.map(({ task }) => task))
   }
 
   /** Stops these tasks and forgets them. */
@@ -319,7 +317,7 @@ export class AgentWorker {
     })
     await Promise.all(halts)
     await this.#awaitRemovals()
-    this.#keepPayloadsOf([])
+    this.#payloads.keepOnlyOf([])
   }
 
   /** Detaches from the tasks that outlive the peer, so that `halt` leaves them running. */
@@ -340,7 +338,7 @@ export class AgentWorker {
     this.#fence.close()
     await Promise.all([...this.#runners.values()].map((runner) => this.#guarded(runner.leave())))
     await this.#awaitRemovals()
-    this.#keepPayloadsOf([])
+    this.#payloads.keepOnlyOf([])
   }
 
   /** Waits for pending removals, with a time limit so that a hung driver cannot block shutdown. */
@@ -395,31 +393,9 @@ export class AgentWorker {
     if (dropNamespaces !== undefined) void archive?.purge((id) => dropNamespaces.includes(id) || undefined)
   }
 
-  #applyPayloads({ type, set, secrets = [], dropSecrets = [], configs = [], dropConfigs = [] }: Assignments): void {
-    if (type === 'complete') {
-      this.#keepPayloadsOf(set)
-      this.#secrets.beginAnew()
-      this.#configs.beginAnew()
-    }
-    this.#secrets.drop(dropSecrets)
-    this.#secrets.take(secrets)
-    this.#configs.drop(dropConfigs)
-    this.#configs.take(configs)
-  }
-
-  /** Drops all secrets and configs except those of the given tasks that are neither stopping nor ended. */
-  #keepPayloadsOf(tasks: readonly AssignedTask[]): void {
-    const wanted = tasks.filter(({ desired, ended }) => !isStopWanted(desired) && ended === undefined)
-    this.#secrets.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.secrets.map(({ id }) => id))))
-    this.#configs.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.configs.map(({ id }) => id))))
-  }
-
   async #gatherPayloads(task: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
-    const { id, spec } = task
-    const workingDir = spec.files === undefined ? undefined : await this.#options.folders?.prepare(task, signal)
-    const configs = await this.#configs.gather(id, spec.configs, signal)
-    // Copy the secrets last, so that the copies do not sit in memory during another wait.
-    return { workingDir, configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
+    const workingDir = task.spec.files === undefined ? undefined : await this.#options.folders?.prepare(task, signal)
+    return { workingDir, ...(await this.#payloads.gather(task, signal)) }
   }
 
   get #driverCaller(): DriverCaller {
@@ -434,34 +410,6 @@ export class AgentWorker {
     return units
   }
 
-  /** Collects the logs of earlier tasks. Never rejects, because the node works without them. */
-  async #findRetainedLogs(): Promise<void> {
-    const { drivers, logger } = this.#options
-    for (const driver of drivers.all().filter((each) => !isSecondUse(each))) {
-      try {
-        const retained = await callDriver(
-          driver,
-          'kept',
-          async () => requireMapByTask('kept', await driver.kept?.()),
-          this.#driverCaller,
-        )
-        for (const [id, log] of retained) this.#retainedLogs.set(id, log)
-      } catch (error) {
-        logger.warn({ driver: driver.name, why: messageOf(error) }, 'the lines of earlier tasks cannot be read')
-      }
-    }
-  }
-
-  /** Removes the old logs that no assigned task has claimed. */
-  #dropRetainedLogs(): void {
-    const { logger } = this.#options
-    for (const [id, log] of this.#retainedLogs)
-      invokeCallback('remove', () => log.remove()).catch((error: unknown) =>
-        logger.warn({ task: id, why: messageOf(error) }, 'could not remove old lines'),
-      )
-    this.#retainedLogs.clear()
-  }
-
   #startRunner(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
     if (this.#closing) return // stopped while the assignment was being written
     const { drivers, logs, clock, random, logger } = this.#options
@@ -471,7 +419,7 @@ export class AgentWorker {
       task,
       report,
       unit,
-      retainedLog: this.#retainedLogs.get(task.id),
+      retainedLog: this.#earlierLogs.claim(task.id),
       driver: (name) => drivers.get(name),
       payloads: (task, signal) => this.#gatherPayloads(task, signal),
       predecessors: () => this.#predecessorsOf(task),
@@ -498,7 +446,6 @@ export class AgentWorker {
       random,
       logger,
     })
-    this.#retainedLogs.delete(task.id)
     this.#runners.set(task.id, runner)
     this.#recordMeasurable(runner)
     if (!isTerminal(report.state)) this.#reserve(task, 1)
