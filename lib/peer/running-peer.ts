@@ -1,11 +1,11 @@
 /**
  * The object that `createPeer` returns: this process as a manager or worker of a cluster. It starts the peer's components in the
- * order of `#listParts`, routes the app's API calls, and carries out a graceful stop, a drain or a permanent leave.
+ * order of `#listParts`, and routes the app's API calls. `stopping/peer-shutdown` stops it.
  */
-import { type Deferred, deferred } from '../base/async/deferred.js'
+
 import { awaitHostStop } from '../base/async/handler-group.js'
-import { copyInput, copyResult } from '../base/copy.js'
-import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
+import { copyResult } from '../base/copy.js'
+import { isSkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import { withCopiedResults } from '../control/client/boundary.js'
 import { callsOver } from '../control/client/calls.js'
@@ -17,7 +17,6 @@ import { ApiGate } from '../control/manager/api/gate.js'
 import { evacuate } from '../features/volumes/transfers.js'
 import type { NodeRole } from '../model/nodes/node.js'
 import { OptionWarnings } from '../model/option-warnings.js'
-import type { Cluster } from '../protocol/contract/cluster.js'
 import type { ControlCaller } from '../protocol/contract/control.js'
 import type { Endpoints } from '../protocol/contract/networks.js'
 import type { ManagerAddress } from '../protocol/contract/peers/session.js'
@@ -41,17 +40,9 @@ import { PeerLifecycle, type PeerPart } from './parts.js'
 import { withOwnLogs } from './rpc/own-logs.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
-import { whenQuorumGone } from './stopping/cluster-stop.js'
-import { hasDownMarker } from './stopping/down-marker.js'
-import { drainNode } from './stopping/drain-node.js'
-import { handOverEarly } from './stopping/hand-over-early.js'
-import { drainForShutdown, lastConnectionsMs } from './stopping/host-shutdown.js'
-import { keepQuorum } from './stopping/keep-quorum.js'
-import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
 import { stopLeftoverTasks } from './stopping/leftover-tasks.js'
-import { StalledSteps } from './stopping/stalled-steps.js'
-import { checkLeaveOptions, checkStop, type HostStopOptions, type LeaveOptions } from './stopping/stop-options.js'
-import { NodeReactivator } from './stopping/undo-drain.js'
+import { PeerShutdown } from './stopping/peer-shutdown.js'
+import type { HostStopOptions, LeaveOptions } from './stopping/stop-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
 import {
@@ -90,9 +81,6 @@ export interface RemoteApp {
 export class RunningPeer extends ClusterAccessors implements Peer {
   readonly #state: PeerState
   readonly #events = new AppEvents()
-  /** Aborts during a stop, once too few managers remain to commit anything. */
-  readonly #quorumGone = new AbortController()
-  readonly #ended: Deferred<unknown> = deferred<unknown>()
   readonly #gate: ApiGate
   /** Makes this process's API calls through the gate, which authorises, validates and routes them. */
   readonly #caller: ControlCaller
@@ -110,25 +98,10 @@ export class RunningPeer extends ClusterAccessors implements Peer {
    * stops.
    */
   readonly #holders: LeaseHolders
-  /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#app` count as an operator's. */
-  readonly #nodesAsSelf: Cluster['nodes']
-  /** The error that made the peer stop by itself. */
-  failure: unknown
-  /** Whether containers keep running after the peer has stopped. Undefined leaves it to the `keepTasks` option. */
-  #keepsContainers: boolean | undefined
-  #isUnableToWrite = false
-  #stopped: Promise<void> | undefined
-  /** When the stop began, and when its `timeoutMs` is over. */
-  #stopTimes = { beganMs: 0, untilMs: 0 }
   readonly #web: WebServers
   readonly #parts: PeerLifecycle
-  #onAbort: (() => void) | undefined
+  readonly #shutdown: PeerShutdown
   #endpoints: Endpoints | undefined
-  #hasEnded = false
-  #left: Promise<void> | undefined
-  /** Set by `leave`. `blocker` is undefined once the node's record is removed. */
-  #leaving: { blocker: unknown } | undefined
-  #reactivator: NodeReactivator | undefined
 
   constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions, remote: RemoteApp | undefined) {
     super(() => this.#app)
@@ -163,15 +136,22 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     ClusterAccessors.forward(this.#app)
     this.#holders = remote?.attach(deps, this.#state) ?? this.#app
     const asSelf = onBehalfOf(() => this.id, this.#caller)
-    this.#nodesAsSelf = nodesOver(callsOver(asSelf, clock, new OptionWarnings(options.logger)), evacuate)
-    const isStopping = (): boolean => this.#stopped !== undefined
+    // Calls made as this node, to drain it and undo the drain. On a manager, calls through `#app` count as an operator's.
+    const nodesAsSelf = nodesOver(callsOver(asSelf, clock, new OptionWarnings(options.logger)), evacuate)
+    this.#shutdown = new PeerShutdown(this.#state, {
+      peer: this,
+      caller: this.#caller,
+      nodesAsSelf,
+      holders: this.#holders,
+      stopParts: (steps) => this.#parts.stop(steps),
+    })
     this.#web = new WebServers({
       peer: this,
       options,
       clock,
       manager: () => this.#state.manager,
       ingress: () => this.#state.ingress,
-      isStopping,
+      isStopping: () => this.#shutdown.hasBegun,
       isInContact: () => this.#isInContact(),
       duplicates: this.#state.duplicates,
       hangReason: () => remote?.hangReason(),
@@ -183,6 +163,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
   /** Parts start from top to bottom and stop from bottom to top. A feature that needs a usable peer goes at the end. */
   #listParts(): readonly PeerPart[] {
     const state = this.#state
+    const shutdown = this.#shutdown
     return [
       { name: 'storage', start: () => this.#openDirectory(), stop: () => state.directory?.close() },
       this.#web.monitoringPart,
@@ -205,10 +186,10 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       {
         name: 'manager',
         start: () => startRoles(state, this.#holders, this.#events),
-        stop: () => this.#stopRole(),
+        stop: () => shutdown.stopRole(),
       },
-      { name: 'leave notice', stop: () => this.#announceLeave() },
-      { name: 'quorum', stop: () => this.#keepQuorum() },
+      { name: 'leave notice', stop: () => shutdown.announceLeave() },
+      { name: 'quorum', stop: () => shutdown.keepQuorum() },
       { name: 'role', start: () => settleRole(state) },
       { name: 'rediscovery', start: () => startRediscovery(state) },
       { name: 'address changes', start: () => watchAddress(state) },
@@ -218,24 +199,24 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       // tunnels.
       {
         name: 'ingress',
-        start: () => startIngress(state, this.#caller, () => this.#keepsContainers ?? true),
+        start: () => startIngress(state, this.#caller, () => shutdown.keepsContainers ?? true),
         stop: () => state.ingress?.stop(),
       },
       { name: 'routed networks', start: () => startRoutedNetworks(state, this.#caller), stop: () => state.routed?.stop() },
       { name: 'leader', start: () => state.roles?.part?.usable },
       {
         name: 'agent',
-        start: () => startAgent(state, this.#caller, (error) => this.#fail(error)),
+        start: () => startAgent(state, this.#caller, (error) => shutdown.fail(error)),
         stop: () =>
           state.agent?.stop({
-            drain: (this.#keepsContainers ?? state.options.keepTasks) ? 'keep-containers' : 'stop-tasks',
-            quorumGone: this.#quorumGone.signal,
+            drain: (shutdown.keepsContainers ?? state.options.keepTasks) ? 'keep-containers' : 'stop-tasks',
+            quorumGone: shutdown.quorumGone,
           }),
       },
       // Also stops trust and certificate renewal, so that no role change begins while the parts above stop.
       { name: 'keys', start: () => state.keyWork?.startControlFile(), stop: () => state.keyWork?.stop() },
       { name: 'app events', start: () => this.#startEventSources(), stop: () => state.eventSources?.stop() },
-      { name: 'undo drain', start: () => this.#undrain() }, // `#stop` ends it, before a new drain
+      { name: 'undo drain', start: () => shutdown.undoDrain() }, // a stop ends it, before a new drain
       { name: 'restart options', start: () => this.#applyRestartOptions() },
       { name: 'join watch', start: () => startJoinWatch(state) },
       { name: 'vote', start: () => awaitVote(state) },
@@ -269,7 +250,11 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     return this.#state.manager?.leading ?? false
   }
   get ended(): Promise<unknown> {
-    return this.#ended.promise
+    return this.#shutdown.ended
+  }
+  /** The error that made the peer stop by itself. */
+  get failure(): unknown {
+    return this.#shutdown.failure
   }
 
   /** True while the peer is in contact with a leader, unless a second cluster or a clone of this manager makes it unready. */
@@ -283,7 +268,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
    */
   #isInContact(): boolean {
     return (
-      this.#stopped === undefined &&
+      !this.#shutdown.hasBegun &&
       this.#state.agent?.session !== undefined &&
       (this.#state.usableManager === undefined ||
         this.#state.usableManager.isCutOff ||
@@ -292,7 +277,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
   }
 
   live(): boolean {
-    return !this.#hasEnded && this.failure === undefined
+    return !this.#shutdown.hasEnded && this.failure === undefined
   }
 
   announce(name: string, addresses: Readonly<Record<string, string>>): Disposable {
@@ -314,10 +299,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
   }
 
   async start(): Promise<void> {
-    const { signal } = this.#state.options
-    signal?.throwIfAborted()
-    this.#onAbort = () => void this.stop()
-    signal?.addEventListener('abort', this.#onAbort, { once: true })
+    this.#shutdown.followSignal()
     await this.#parts.start(this.#state.stopping.signal)
     this.#web.peerStarted()
   }
@@ -328,7 +310,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     const reason = dir && (await rootRejectionReason(dir))
     if (reason) logger.warn({ dir }, reason)
     const deps = { clock: this.#state.chores, logger, signal: this.#state.stopping.signal }
-    this.#state.directory = await OwnDirectory.open(dir, deps, (error) => void this.#fail(error))
+    this.#state.directory = await OwnDirectory.open(dir, deps, (error) => void this.#shutdown.fail(error))
   }
 
   #watchFailures(): void {
@@ -350,28 +332,16 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     this.#state.thePool().observe((event) => {
       if (event.type === 'down' && managers().some(({ node }) => node === event.node)) this.#holders.managerLost()
     })
-    void startupWatch.over.then((error) => (this.#state.usableSinceMs === undefined ? undefined : this.#fail(error)))
+    void startupWatch.over.then((error) => (this.#state.usableSinceMs === undefined ? undefined : this.#shutdown.fail(error)))
     // If a handler throws unexpectedly the link pool stops, and the peer has to stop with it.
     void this.#state.thePool().ended.then((error) => {
-      if (error !== undefined) void this.#fail(error)
+      if (error !== undefined) void this.#shutdown.fail(error)
     })
   }
 
   async #applyRestartOptions(): Promise<void> {
     if (this.#state.stored === undefined || this.#state.stored.joining === true) return
     await applyRestartOptions(this.id, this.#state.options, this.nodes, this.#state.options.logger)
-  }
-
-  /** Makes the node active again if it drained itself at its last stop. */
-  async #undrain(): Promise<void> {
-    if (this.#state.known().draining !== true) return
-    const [node, nodes] = [this.id, this.#nodesAsSelf]
-    const done = async (): Promise<void> => {
-      const { draining: _, ...rest } = this.#state.known() // the identity may have changed since the start
-      await this.#state.identity.keep(rest)
-    }
-    this.#reactivator = new NodeReactivator({ node, nodes, clock: this.#state.clock, logger: this.#state.options.logger, done })
-    await this.#reactivator.start()
   }
 
   #startEventSources(): void {
@@ -387,80 +357,20 @@ export class RunningPeer extends ClusterAccessors implements Peer {
   }
 
   stop(options: HostStopOptions = {}): Promise<void> {
-    return awaitHostStop(this.#stopOnce(options), this.#holders.handlers ?? [])
-  }
-
-  #stopOnce(options: HostStopOptions, defaultMs = this.#state.ingress?.longestDrainMs ?? 30_000): Promise<void> {
-    const { drain = false, timeoutMs = defaultMs, tasks, shutdownTimeoutMs } = options
-    try {
-      checkStop(options, this.#state.options.dir)
-    } catch (error) {
-      return Promise.reject(error)
-    }
-    if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
-    // `skein down` writes a marker file to ask that the containers stop too.
-    if (this.#stopped === undefined && hasDownMarker(this.#state.dir)) this.#keepsContainers = false
-    this.#stopped ??=
-      shutdownTimeoutMs === undefined
-        ? this.#stop(drain, timeoutMs, undefined, options.timeoutMs)
-        : this.#stopForHostShutdown(shutdownTimeoutMs)
-    return this.#stopped
-  }
-
-  /**
-   * Stops the peer because the host is shutting down, and stops its containers too. With `live-restore`, Docker would not stop
-   * them, so they would never get their own stop signal.
-   */
-  async #stopForHostShutdown(timeoutMs: number): Promise<void> {
-    const { clock, options, agent } = this.#state
-    const [node, caller, quorumGone] = [this.id, this.#caller, this.#quorumGone.signal]
-    const unfollow = this.#watchQuorumLoss()
-    agent?.announceShutdown()
-    const outcome = await drainForShutdown(
-      { node, caller, clock, random: systemRandom, logger: options.logger, quorumGone },
-      timeoutMs,
-    )
-    unfollow?.()
-    // An older cluster would at once restart a stopped task elsewhere, without the data of its image's VOLUME.
-    if (outcome === 'done') this.#keepsContainers = false
-    await this.#stop(false, lastConnectionsMs, undefined, lastConnectionsMs)
+    return awaitHostStop(this.#shutdown.stop(options), this.#holders.handlers ?? [])
   }
 
   leave(options: LeaveOptions = {}): Promise<void> {
-    this.#left ??= this.#leave(copyInput(options)).finally(() => {
-      // After a rejection the peer still runs, and the app may try again.
-      if (this.#leaving === undefined) this.#left = undefined
-    })
-    return this.#left
+    return this.#shutdown.leave(options)
   }
 
-  async #leave(options: LeaveOptions): Promise<void> {
-    checkLeaveOptions(options)
-    if (this.#stopped === undefined) await checkLeave(this)
-    if (this.#stopped !== undefined) {
-      const message = `leave: this peer has stopped; remove it with skein node rm ${this.name}`
-      throw new SkeinError('ERR_SKEIN_STOPPED', message, { what: 'peer' })
-    }
-    const leaving: { blocker: unknown } = { blocker: 'the stop failed' }
-    this.#leaving = leaving
-    await this.#stopOnce({ drain: options.drain ?? false, timeoutMs: options.timeoutMs, tasks: 'stop' }, 30_000)
-    if (leaving.blocker !== undefined) throw notRemoved(this.name, leaving.blocker)
-  }
-
-  /** Keeps this manager voting while other stopping processes need a quorum to finish their work. */
-  async #keepQuorum(): Promise<void> {
-    const { usableManager: manager, clock, pool, membership } = this.#state
-    if (manager === undefined || this.failure !== undefined) return
-    const isPresent = (node: string): boolean => pool?.link(node) !== undefined && membership?.member(node)?.state !== 'left'
-    await keepQuorum({ manager, clock, ...this.#stopTimes, leavesForGood: this.#returnIntent === 'never', isPresent })
-  }
-
-  async #stopRole(): Promise<void> {
-    const { roles, clock } = this.#state
-    await roles?.stop(this.#returnIntent)
-    if (this.#leaving === undefined) return
-    const [pool, managers] = [this.#state.thePool(), this.#state.managerAddresses()]
-    this.#leaving.blocker = await removeOwnNode({ node: this.id, clock, random: systemRandom, pool, managers })
+  /** Cleans up after a failed start. The second pass closes whatever was still opening during the first. */
+  async abandon(error: unknown): Promise<void> {
+    this.#shutdown.settleContainersAfter(error)
+    await this.stop()
+    await this.#state.identity.settled()
+    await this.#parts.stop()
+    if (isSkeinError(this.failure ?? error, 'ERR_SKEIN_REMOVED')) await stopLeftoverTasks(this.#state)
   }
 
   /**
@@ -474,107 +384,6 @@ export class RunningPeer extends ClusterAccessors implements Peer {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
-  }
-
-  /** Cleans up after a failed start. The second pass closes whatever was still opening during the first. */
-  async abandon(error: unknown): Promise<void> {
-    this.#settleContainersAfter(error)
-    await this.stop()
-    await this.#state.identity.settled()
-    await this.#parts.stop()
-    if (isSkeinError(this.failure ?? error, 'ERR_SKEIN_REMOVED')) await stopLeftoverTasks(this.#state)
-  }
-
-  async #fail(error: unknown): Promise<void> {
-    // Not a failure: the other managers refuse a manager that leaves for good before it has finished stopping.
-    if (this.#state.stopping.signal.aborted && this.#state.usableSinceMs !== undefined) return await this.#stopped
-    this.#state.options.logger.error({ error: messageOf(error) }, 'the peer failed and stops')
-    this.#settleContainersAfter(error)
-    this.failure ??= error
-    this.#stopped ??= this.#stop(false, 0, error, 0)
-    await this.#stopped
-  }
-
-  /**
-   * Decides whether containers outlive a fatal error. A removed node stops them: its tasks run elsewhere, and no peer would stop
-   * them later. After a disk write failure they keep serving, and the next start takes them over.
-   */
-  #settleContainersAfter(error: unknown): void {
-    if (this.#stopped !== undefined) return
-    if (isSkeinError(error, 'ERR_SKEIN_REMOVED')) this.#keepsContainers = false
-    if (this.#state.dir === undefined || !isSkeinError(error, 'ERR_SKEIN_STORAGE')) return
-    this.#keepsContainers = true
-    this.#isUnableToWrite = true
-  }
-
-  /** @param workMs The time for the app's last work, jobs and cron runs. Undefined leaves each its own. */
-  async #stop(drain: boolean, timeoutMs: number, failure: unknown, workMs: number | undefined): Promise<void> {
-    const untilMs = this.#state.clock.now() + timeoutMs
-    this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
-    // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
-    const sessionAtResignation = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
-    if (failure === undefined) this.#state.directory?.announceStop()
-    const lastWork = this.#holders.finishWork(workMs)
-    const steps = new StalledSteps(this.#state.clock, this.#state.options.logger, () => this.#state.isDiskStalled)
-    await steps.wait(this.#reactivator?.stop())
-    const { signal: quorumGone } = this.#quorumGone
-    const unfollow = this.#watchQuorumLoss()
-    if (drain) {
-      const [node, nodes] = [this.id, this.#nodesAsSelf]
-      const draining = (): Promise<void> => steps.wait(this.#state.identity.keep({ ...this.#state.known(), draining: true }))
-      await drainNode({
-        node,
-        nodes,
-        clock: this.#state.clock,
-        logger: this.#state.options.logger,
-        timeoutMs,
-        draining,
-        quorumGone,
-      })
-    }
-    // The app's last work may still call the services of this node.
-    if (lastWork !== undefined) await lastWork
-    if (this.#isUnableToWrite) await this.#state.ingress?.keepProxy()
-    this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
-    // Locks and duties are handed over first, while this peer can still make calls.
-    await this.#holders.stop(quorumGone)
-    if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(quorumGone)
-    this.#state.agent?.announceStop()
-    // Transfer leadership before the tasks stop, so that the app's `onLeader` work can resume elsewhere.
-    if (failure === undefined && (this.#holders.hasLeaderWork || sessionAtResignation !== undefined))
-      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, quorumGone, sessionAtResignation)
-    if (this.#isUnableToWrite) await this.#state.gossip?.reportDiskError(messageOf(failure))
-    this.#state.stopping.abort()
-    if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)
-    await this.#parts.stop(steps)
-    unfollow?.()
-    this.#hasEnded = true
-    this.#ended.resolve(failure)
-  }
-
-  /**
-   * Aborts `#quorumGone` once too few managers remain. Returns an unsubscribe function, or undefined if membership has not
-   * started.
-   */
-  #watchQuorumLoss(): (() => void) | undefined {
-    const membership = this.#state.membership
-    if (membership === undefined) return undefined
-    const voters = (): readonly string[] | undefined => this.#state.usableManager?.voters()
-    const managers = (): readonly string[] => this.#state.managerAddresses().map((each) => each.node)
-    return whenQuorumGone({ membership, voters, managers }, () => this.#quorumGone.abort())
-  }
-
-  /** The notice spreads while Raft stops, so managers that stop together do not hand leadership to each other. */
-  #announceLeave(): void {
-    void this.#state.membership?.leave().catch(() => undefined) // stopping membership logs the error
-  }
-
-  /** Whether this node can return. A peer without a directory loses its identity when it stops. */
-  get #returnIntent(): 'comes back' | 'never' {
-    if (this.#leaving !== undefined) return 'never'
-    return this.#state.dir === undefined && this.failure === undefined && this.#state.usableSinceMs !== undefined
-      ? 'never'
-      : 'comes back'
   }
 
   status(): Status {
