@@ -19,7 +19,7 @@ const copiedLinesMax = 50_000
 const copyWithinMs = 10_000
 const notReadableStatus = 501
 
-interface LogSource {
+export interface LogSource {
   /** Undefined until the task has a container. */
   readonly id: string | undefined
   /** The lines up to this time belong to the container's earlier tasks. */

@@ -1,15 +1,15 @@
 /**
  * The Docker driver, which runs a node's tasks as containers. `prepare` sets up a task's image, volumes, networks and secrets,
  * creates its container, and returns a unit (the handle that starts and stops it). `recover` adopts containers after a restart of
- * the peer, and a sweep removes what no task needs. A "retained" container outlasts its task, and is reused by the next task of
- * the same slot (replica).
+ * the peer, and `leftovers/sweeper` removes what no task needs. A "retained" container outlasts its task, and is reused by the
+ * next task of the same slot (replica).
  */
 
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../base/async/abort.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { mkdir, rm } from '../../../base/storage/queued-files.js'
+import { rm } from '../../../base/storage/queued-files.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
@@ -17,10 +17,8 @@ import type { HealthCheck } from '../../../model/spec/health.js'
 import type { RetentionUpdate } from '../../../model/stacks/container-reuse.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, Unit } from '../driver.js'
-import { LogStore } from '../log-store.js'
 import { assertCanRunTask, missingControllersOf } from './admit.js'
 import { ContainerGuard, pausedByLastPeer } from './container-guard.js'
-import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
 import {
   type ContainerSetup,
@@ -42,7 +40,8 @@ import { describeOtherNodes } from './host/other-nodes.js'
 import { isProbe } from './host/probe.js'
 import type { DockerStore } from './images/image-store.js'
 import { PausedContainers } from './interruptions/pauses.js'
-import { dockerLabels } from './labels.js'
+import { EndedLogs } from './leftovers/ended-logs.js'
+import { Sweeper } from './leftovers/sweeper.js'
 import { LogBounds, leavesSizeOpen } from './log-bounds.js'
 import { pathMtuTo } from './network/path-mtu.js'
 import { planResolvConf } from './network/resolv-conf.js'
@@ -97,19 +96,15 @@ export class DockerDriver {
   readonly #guard: ContainerGuard
   readonly #hostCheck: HostChecker
   readonly #dir: string | undefined
-  readonly #logStore: LogStore
+  readonly #logs: EndedLogs
   readonly #uploadedFiles: SentFiles
   readonly #logBounds: LogBounds
-  /** By task, the logs that are still in the engine because it was unreachable when their tasks ended. */
-  readonly #uncopied = new Map<string, ContainerLog>()
-  /** By task, the logs of the containers that `recover` did not adopt. */
-  readonly #unadopted = new Map<string, KeptLog>()
+  readonly #sweeper: Sweeper
   readonly #limit = limitConcurrency(requestsAtOnceMax)
   /** The tasks whose containers are wanted. Any other container of this node is a leftover, unless it is retained. */
   readonly #tasks = new Set<string>()
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
   readonly #pending = new Set<Promise<unknown>>()
-  #hasLeftovers = false
   /** Until `recover` has adopted the running containers, they look like leftovers. */
   #isRecovering = false
   /** A container has lost its connection to the engine since the last ping. */
@@ -125,7 +120,7 @@ export class DockerDriver {
     this.#host = host
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#onEngineChecked(hasChanged))
-    this.retained = new RetainedContainers({ ...host, engine: this.#engine, copyLog: (task) => this.#copyLog(task) })
+    this.retained = new RetainedContainers({ ...host, engine: this.#engine, copyLog: (task) => this.#logs.copy(task) })
     this.#networks = new TaskNetworks(this.#engine, host, settings, this.retained)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket, host.dir)
@@ -156,12 +151,18 @@ export class DockerDriver {
     const layersDir = () => this.#watch.info?.layersDir
     this.disk = new EngineDisk({ ...host, engine: this.#engine, root, layersDir, peek, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
-    const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
-    this.#logStore = new LogStore({
-      dir: this.#dir,
-      bytesMax: settings.endedLogBytesMax,
-      filesMax: settings.logFilesMax,
-      endedBytesMax,
+    this.#logs = new EndedLogs(this.#engine, { ...settings, dir: this.#dir }, host.logger)
+    this.#sweeper = new Sweeper({
+      engine: this.#engine,
+      watch: this.#watch,
+      wanted: this.#tasks,
+      files: this.#files,
+      uploadedFiles: this.#uploadedFiles,
+      retained: this.retained,
+      bridges: this.#networks.bridges,
+      logs: this.#logs,
+      dispose: (container, task) => this.#dispose(container, task),
+      logger: host.logger,
     })
   }
 
@@ -183,7 +184,7 @@ export class DockerDriver {
       const dir = await this.#files.scratch(task)
       const release = async (): Promise<void> => {
         this.#tasks.delete(task)
-        this.#hasLeftovers = true
+        this.#sweeper.isDue = true
         await rm(dir, { recursive: true, force: true })
       }
       return { dir, release }
@@ -255,7 +256,7 @@ export class DockerDriver {
 
   /** Applies the leader's list of the containers to retain. */
   retain(update: RetentionUpdate, type: 'complete' | 'incremental'): void {
-    if (this.retained.retain(update, type)) void this.#tracked(this.#sweep())
+    if (this.retained.retain(update, type)) void this.#tracked(this.#sweeper.sweep())
   }
 
   /** Never rejects: a node whose engine is down still runs processes. Containers that cannot be adopted are removed later. */
@@ -290,14 +291,10 @@ export class DockerDriver {
     }
     for (const task of tasks.filter(({ id }) => !units.has(id))) {
       const source = this.retained.sourceOf(task)
-      if (source === undefined) continue
-      const log = new ContainerLog(this.#engine, source, task, this.#logStore)
-      log.close()
-      this.#uncopied.set(task.id, log)
-      this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
+      if (source !== undefined) this.#logs.addUnadopted(task, source)
     }
     this.#isRecovering = false
-    void this.#tracked(this.#sweep())
+    void this.#tracked(this.#sweeper.sweep())
     if (tasks.length === 0 && this.#watch.info !== undefined) void this.#tracked(this.#warnOfOtherNodes())
     return units
   }
@@ -309,10 +306,8 @@ export class DockerDriver {
   }
 
   /** The logs of the tasks that ended before this peer started, by task id. */
-  async kept(): Promise<ReadonlyMap<string, KeptLog>> {
-    if (this.#dir !== undefined) await mkdir(this.#dir, { recursive: true, mode: 0o700 })
-    // A log that an earlier peer has copied already takes precedence.
-    return new Map([...this.#unadopted, ...(await this.#logStore.kept())])
+  kept(): Promise<ReadonlyMap<string, KeptLog>> {
+    return this.#logs.kept()
   }
 
   /**
@@ -326,8 +321,8 @@ export class DockerDriver {
     await this.#hostCheck.close()
     await (await this.#transfers)?.close()
     await Promise.allSettled(this.#pending)
-    if ((await this.holders.abandon()) || this.#hasLeftovers) await this.#sweep()
-    if (this.#host.dir === undefined) await this.data.removeAll().catch((error: unknown) => this.#sweepLater(error))
+    if ((await this.holders.abandon()) || this.#sweeper.isDue) await this.#sweeper.sweep()
+    if (this.#host.dir === undefined) await this.data.removeAll().catch(this.#sweeper.later)
     clearTimeout(timer)
     this.#engine.close()
     this.#watch.stop()
@@ -478,7 +473,7 @@ export class DockerDriver {
       task,
       imageHealth,
       forwardsPorts: this.#watch.info !== undefined && hidesBridges(this.#watch.info),
-      logStore: this.#logStore,
+      logStore: this.#logs.store,
       logger: this.#host.logger,
       limit: this.#limit,
       hasLiveRestore: () => this.#watch.hasLiveRestore,
@@ -515,7 +510,7 @@ export class DockerDriver {
       },
       release: (ending) => this.#tracked(this.#release(task, id(), ending)),
       abandon: async (log) => {
-        this.#uncopied.set(task.id, log)
+        this.#logs.uncopied.set(task.id, log)
         await this.#tracked(this.#release(task, undefined))
         this.#failed()
       },
@@ -524,7 +519,7 @@ export class DockerDriver {
   }
 
   async #release(task: Assigned, container: string | undefined, ending?: ContainerEndReason): Promise<void> {
-    await this.#files.remove(task).catch((error: unknown) => this.#sweepLater(error))
+    await this.#files.remove(task).catch(this.#sweeper.later)
     await this.#discard(task, container, ending)
     this.#tasks.delete(task.id)
     await this.#leave(task)
@@ -532,21 +527,20 @@ export class DockerDriver {
 
   /** Gives up the task's container and mounts. A retained container is released for reuse, and any other is removed. */
   async #discard(task: Assigned, container: string | undefined, ending: ContainerEndReason | undefined): Promise<void> {
-    const later = (error: unknown): void => this.#sweepLater(error)
+    const { later } = this.#sweeper
     this.disk.release(task.id)
     await this.#uploadedFiles.release(task, container, async () => {
       if (this.retained.ledger.claimedBy(task.id)) {
         await this.retained.release(task.id, ending).catch(later)
         await this.data.release(task.id).catch(later)
       } else if (container !== undefined) await this.#limit(() => this.#dispose(container, task.id)).catch(later)
-      else if (!this.#uncopied.has(task.id)) this.data.forget(task.id)
+      else if (!this.#logs.uncopied.has(task.id)) this.data.forget(task.id)
     })
   }
 
   async #leave(user: NetworkUser): Promise<void> {
     await this.#networks.dns.leave(user.id)
-    if (this.#networks.bridges.leave(user))
-      await this.#networks.bridges.prune().catch((error: unknown) => this.#sweepLater(error))
+    if (this.#networks.bridges.leave(user)) await this.#networks.bridges.prune().catch(this.#sweeper.later)
   }
 
   async #dispose(container: string, task: string): Promise<void> {
@@ -562,7 +556,7 @@ export class DockerDriver {
 
   /** After a failed request the engine's state is unknown: it may have created what was asked for, or lost a network. */
   #failed(): void {
-    this.#hasLeftovers = true
+    this.#sweeper.isDue = true
     this.#networks.bridges.forget()
     this.#logBounds.forget()
     this.#networks.defaultBridge.forget()
@@ -576,56 +570,16 @@ export class DockerDriver {
     if (hasChanged) this.#logBounds.forget()
     if (hasChanged) this.#host.statusChanged()
     // The operator may have removed a container that was set aside.
-    this.#hasLeftovers ||= this.retained.ledger.setAside().length > 0
+    this.#sweeper.isDue ||= this.retained.ledger.setAside().length > 0
     if (this.#isRecovering || this.#watch.info === undefined) return
     if (this.#running.size > 0) this.#findPaused().catch(() => {}) // the next check tries again
-    if (this.#hasLeftovers) void this.#tracked(this.#sweep())
-    else void this.#tracked(this.retained.stopUnclaimed().catch((error: unknown) => this.#sweepLater(error)))
+    if (this.#sweeper.isDue) void this.#tracked(this.#sweeper.sweep())
+    else void this.#tracked(this.retained.stopUnclaimed().catch(this.#sweeper.later))
   }
 
   async #findPaused(): Promise<void> {
     const paused = await this.#pauses.byOthers(this.#engine, this.#host.node)
     for (const [id, unit] of this.#running) unit.setPaused(paused.includes(id))
-  }
-
-  /** Removes this node's containers, files and networks that no task needs. Never rejects. */
-  async #sweep(): Promise<void> {
-    const later = (error: unknown): void => this.#sweepLater(error)
-    this.#hasLeftovers = false
-    try {
-      await this.#files.keepOnly(this.#tasks).catch(later)
-      if (this.#watch.info === undefined) return later(this.#watch.status.trouble)
-      const left = (await this.retained.listOthers()).filter(({ Labels }) => !this.#tasks.has(Labels[dockerLabels.task] ?? ''))
-      await Promise.all([
-        this.retained.sweep().catch(later),
-        ...left.map((container) => this.#removeLeftover(container).catch(later)),
-      ])
-      await this.#networks.bridges.prune()
-      await this.#uploadedFiles.sweep()
-    } catch (error) {
-      later(error)
-    }
-  }
-
-  /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
-  async #removeLeftover({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
-    if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoreStatuses(404))
-    const task = Labels[dockerLabels.task] ?? ''
-    await this.#copyLog(task)
-    await this.#dispose(Id, task)
-  }
-
-  async #copyLog(task: string): Promise<void> {
-    const log = this.#uncopied.get(task)
-    this.#uncopied.delete(task)
-    await log
-      ?.copy()
-      .catch((error: unknown) => this.#host.logger.warn({ task, why: messageOf(error) }, "could not store a container's log"))
-  }
-
-  #sweepLater(error: unknown): void {
-    this.#hasLeftovers = true
-    this.#host.logger.debug({ why: messageOf(error) }, 'cleaning up on the engine is postponed')
   }
 
   #tracked<T>(work: Promise<T>): Promise<T> {
