@@ -3,12 +3,13 @@
  * serves the API. Only the elected leader runs the controllers, which schedule tasks and assign them to workers. This class
  * connects those components, and starts and stops the controllers as leadership changes.
  */
+
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { levelOf } from '../../model/level.js'
 import type { NodeRole } from '../../model/nodes/node.js'
-import { isStalled, wasLastStalled } from '../../model/nodes/stalled-disk.js'
+import { isStalled } from '../../model/nodes/stalled-disk.js'
 import type { ManagerAddress, SessionApi } from '../../protocol/contract/peers/session.js'
 import type { Status } from '../../protocol/contract/status.js'
 import { type Identity, openSecret, sealSecret } from '../../protocol/security/index.js'
@@ -29,12 +30,12 @@ import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
 import { LeaderTerm } from './leader-term.js'
 import { type DepartureDeps, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
-import { isRetired, knownManagers } from './members/known-managers.js'
+import { knownManagers } from './members/known-managers.js'
 import { OwnVote } from './members/own-vote.js'
-import { checkDemotable, checkRemovable, type QuorumGuardView } from './members/quorum-guard.js'
-import { describeQuorumLoss, reportLossEveryMs } from './members/quorum-loss.js'
+import { checkDemotable, checkRemovable } from './members/quorum-guard.js'
+import { QuorumLossLog } from './members/quorum-loss.js'
 import { replaceLost } from './members/replace-lost.js'
-import { voterFloor } from './members/votes.js'
+import { Voters } from './members/voters.js'
 import type { FoundingRecords, ManagerOptions } from './options.js'
 import { NodeProxies } from './proxies.js'
 import { FirstElection } from './replica/first-election.js'
@@ -72,6 +73,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly #leadership: LeadershipRunner
   readonly #join: JoinServer
   readonly #mesh: ManagerMesh
+  readonly #voters: Voters
+  readonly #quorumLoss: QuorumLossLog
   readonly #firstElection: FirstElection
   readonly #deps: FeatureDeps & DepartureDeps
   readonly #features: CompleteFeatures<Offers>
@@ -83,7 +86,6 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   #term = new AbortController()
   readonly #changes: ChangeNotifier
   #leaderlessSinceMs: number | undefined
-  #cancelLossReports: (() => void) | undefined
   readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
   #isStopped = false
   #hasFailed = false
@@ -103,6 +105,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     this.raft = raft
     this.links = links
     this.#founding = options.founding
+    this.#voters = new Voters(options, { store, raft, links })
+    this.#quorumLoss = new QuorumLossLog(options, this.#voters, () => this.leaderNode() !== undefined)
     this.#leadership = new LeadershipRunner(
       (term) => this.#controllers(term),
       (error) => options.logger.error({ error: messageOf(error) }, 'a controller failed'),
@@ -116,19 +120,19 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       links,
       view: () => store.view(),
       known,
-      managers: () => this.#activeManagers(),
+      managers: () => this.#voters.activeManagers(),
     })
     const { tickMs } = options
-    this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
+    this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#voters.reachable() })
     this.survey = new DialSurvey({
       ...options,
       store,
       leaderNode: () => this.leaderNode(),
       voters: () => this.voters(),
-      responsive: () => this.voters([...this.#reachable()]),
+      responsive: () => this.#voters.nodes([...this.#voters.reachable()]),
     })
     this.#deps = this.#newDeps()
-    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#minVoters(), hasStandbys: options.votersWanted !== undefined })
+    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#voters.floor(), hasStandbys: options.votersWanted !== undefined })
     this.#features = featuresOf(this.#deps)
     this.offers = this.#features.offers
     this.control = new ControlServer(this.#deps, this.#features.handlers)
@@ -199,7 +203,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     for (const feature of this.#features.all) feature.start?.()
     this.survey.start()
     this.raft.start()
-    this.#scheduleLossReports()
+    this.#quorumLoss.check()
     this.#firstElection.check()
   }
 
@@ -220,26 +224,21 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     await Promise.all(this.#features.all.map(async (feature) => await feature.stop?.()))
     await this.#endLeadership()
     if (next === 'never') await leaveForGood(this.#deps)
-    else await giveUpVote(this.#deps, this.#hasFailed ? undefined : this.#minVoters())
+    else await giveUpVote(this.#deps, this.#hasFailed ? undefined : this.#voters.floor())
     this.#stopPublishingVote()
     this.#stopWatchingNodes()
     this.keyLinks.stop()
     this.#mesh.stop()
     this.#isStopped = true
-    this.#scheduleLossReports()
+    this.#quorumLoss.stop()
     await this.raft.stop()
     await this.store.close()
-  }
-
-  /** Stopped managers lose their vote while there are more voters than this. Undefined if they always keep it. */
-  #minVoters(): number | undefined {
-    return voterFloor(this.#options.expect ?? this.store.view().cluster?.expect, this.#options.votersWanted)
   }
 
   /** Asks to stop being a voter. Returns true if this manager leads, and is about to transfer leadership as a result. */
   resign(): boolean {
     this.vote.resign()
-    const floor = this.#options.raftDir === undefined ? 0 : this.#minVoters()
+    const floor = this.#options.raftDir === undefined ? 0 : this.#voters.floor()
     return this.leading && this.vote.isStopping && floor !== undefined && mayLoseVote(this.#deps, floor)
   }
 
@@ -293,24 +292,15 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     const view = this.store.view()
     // Cached per version of the store. Every worker registration needs this list, and building it scans all nodes.
     if (this.#managersCache?.version !== view.version) {
-      const known = knownManagers(this.#options.node, this.#activeManagers(), this.#options.managers)
+      const known = knownManagers(this.#options.node, this.#voters.activeManagers(), this.#options.managers)
       this.#managersCache = { version: view.version, known }
     }
     return this.#managersCache.known
   }
 
-  /** The records of this node and of the managers that are not retired. A retired manager is down and has lost its vote. */
-  #activeManagers() {
-    const [floor, learners] = [this.#minVoters(), this.raft.status().conf.learners]
-    const nodes = [...this.store.view().nodes()]
-    return nodes.filter(
-      (each) => each.id === this.#options.node || (each.role === 'manager' && !isRetired(each, floor, learners)),
-    )
-  }
-
   /** The node ids of the voters, with '' for a voter whose node is not known here. */
-  voters(raftIds = this.raft.status().conf.voters): readonly string[] {
-    return raftIds.map((id) => (id === this.#options.raftId ? this.#options.node : (this.links.nodeOf(id) ?? '')))
+  voters(): readonly string[] {
+    return this.#voters.nodes()
   }
 
   /** The dispatcher while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
@@ -408,25 +398,6 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     })
   }
 
-  #quorumView(): QuorumGuardView {
-    const { node: leader, votersWanted } = this.#options
-    const canWrite = (node = ''): boolean => !wasLastStalled(this.store.view().node(node), this.#options.load(node))
-    const working = [...this.#reachable()].filter((id) => canWrite(this.voters([id])[0]))
-    return { leader, conf: this.raft.status().conf, reachable: new Set(working), votersWanted }
-  }
-
-  /** The reachable voters. The leader counts those that responded recently, and a follower those with a live link. */
-  #reachable(): ReadonlySet<number> {
-    const { conf, quorum, role, id } = this.raft.status()
-    if (role === 'leader') return new Set(quorum.answering)
-    const responsive = conf.voters.filter((voter) => {
-      if (voter === id) return true
-      const node = this.links.nodeOf(voter)
-      return node !== undefined && this.#options.pool.link(node) !== undefined
-    })
-    return new Set(responsive)
-  }
-
   #roleChanged(role: string, term: number): void {
     if (role !== 'leader') {
       this.#endTerm()
@@ -476,7 +447,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
         join: this.#join,
         dead: this.#dead,
         knownManagers: () => this.managers(),
-        floor: () => this.#minVoters(),
+        floor: () => this.#voters.floor(),
         isStopping: () => this.vote.isStopping,
         confirm: () => this.#confirmLeadership(term),
         fail: this.#failed.resolve,
@@ -503,27 +474,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   #notifyChange(): void {
     this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#options.clock.now()) : undefined
     this.#firstElection.check()
-    this.#scheduleLossReports()
+    this.#quorumLoss.check()
     this.#changes.notify()
-  }
-
-  #scheduleLossReports(): void {
-    if (this.#isStopped || this.leaderNode() !== undefined) {
-      this.#cancelLossReports?.()
-      this.#cancelLossReports = undefined
-    } else this.#cancelLossReports ??= this.#options.clock.every(reportLossEveryMs, () => this.#reportLoss())
-  }
-
-  #reportLoss(): void {
-    if (this.leaderNode() !== undefined) return
-    const [{ node, membership, raftDir, logger }, linked] = [this.#options, this.voters([...this.#reachable()])]
-    const voters = this.voters().map((id) => ({
-      ...(this.store.view().node(id) ?? { name: id || 'unknown' }),
-      // The connection to a frozen peer stays open for a while, so check its membership state too.
-      isReachable: id === node || (linked.includes(id) && (membership?.member(id)?.state ?? 'alive') === 'alive'),
-    }))
-    const { message, ...fields } = describeQuorumLoss(voters, raftDir !== undefined)
-    logger.error(fields, message)
   }
 
   #newDeps(): FeatureDeps & DepartureDeps {
@@ -541,7 +493,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       control: () => this.control,
       controllers: () => (this.leading ? this.#leaderTerm?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
-      voters: () => ({ all: raft.status().conf.voters, responsive: this.#reachable() }),
+      voters: () => ({ all: raft.status().conf.voters, responsive: this.#voters.reachable() }),
       snapshotTransfers: () => raft.status().transfers,
       observeLeader: (listener) => this.observeLeader(listener),
       readSecret: secretOpener(store, o),
@@ -563,19 +515,14 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       rotateRoot: (request) => this.#join.rotateRoot(request),
       sealSecret: (id, data) => sealSecret(id, data, o),
       openSecret: (secret) => openSecret(secret, o),
-      checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
-      checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
+      checkRemovable: (node) => checkRemovable(node, this.#voters.guardView()),
+      checkDemotable: (node) => checkDemotable(node, this.#voters.guardView()),
       ...taskDiagnostics(store, () => this.#leaderTerm?.reconciler),
       reports: () => this.#leaderTerm?.dispatcher,
       catalogEntry: (service) => this.#leaderTerm?.dispatcher.catalogEntry(service),
       agentLogs: (node, task, request, signal) =>
         node === o.node ? o.localLogs(task, request, signal) : o.remoteLogs(node, task, request, signal),
-      raftRole: (raftId) => {
-        const { conf, leader } = this.raft.status()
-        if (raftId === leader) return 'leader'
-        if (conf.voters.includes(raftId)) return 'voter'
-        return conf.learners.includes(raftId) ? 'learner' : undefined
-      },
+      raftRole: (raftId) => this.#voters.roleOf(raftId),
     }
   }
 

@@ -1,5 +1,8 @@
-/** Builds the log message of a manager that has no leader: which voters are missing, and how to recover. */
+/** Logs regularly, while a manager has no leader, which voters are missing and how to recover. */
+
 import type { Node } from '../../../model/nodes/node.js'
+import type { ManagerOptions } from '../options.js'
+import type { Voters } from './voters.js'
 
 export const reportLossEveryMs = 30_000
 
@@ -20,6 +23,39 @@ const advice = {
   recover:
     'If they are permanently lost, stop all managers, run skein raft recover DIR on one, and join the others with empty directories; recent writes may be lost.',
   reset: 'If they are permanently lost, stop all instances, then restore a backup or bootstrap an empty cluster with expect.',
+}
+
+export class QuorumLossLog {
+  readonly #options: Pick<ManagerOptions, 'clock' | 'logger' | 'raftDir'>
+  readonly #voters: Voters
+  readonly #hasLeader: () => boolean
+  #cancel: (() => void) | undefined
+  #isStopped = false
+
+  constructor(options: ManagerOptions, voters: Voters, hasLeader: () => boolean) {
+    this.#options = options
+    this.#voters = voters
+    this.#hasLeader = hasLeader
+  }
+
+  /** Call this whenever the leader may have changed. */
+  check(): void {
+    if (this.#isStopped || this.#hasLeader()) {
+      this.#cancel?.()
+      this.#cancel = undefined
+    } else this.#cancel ??= this.#options.clock.every(reportLossEveryMs, () => this.#report())
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.check()
+  }
+
+  #report(): void {
+    if (this.#hasLeader()) return
+    const { message, ...fields } = describeQuorumLoss(this.#voters.describe(), this.#options.raftDir !== undefined)
+    this.#options.logger.error(fields, message)
+  }
 }
 
 /** @param hasDirectory Whether the reporting manager has a directory. */
