@@ -74,16 +74,7 @@ export interface AccessKeys {
 const lifetimeMsMax = 36_525 * dayMs
 const lifetimeMessage = 'expected milliseconds above 0, and at most 100 years'
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale`: a 'marked' read works without a quorum, flagged as stale. An 'always' read never needs the leader.
- * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
- * @internal
- */
+/** @internal */
 export const accessMethods = {
   /** The caller generates the key pair, and sends only `fingerprint`, the hash of the public key. */
   'access.create': defineMethod({

@@ -53,16 +53,7 @@ export interface Authority {
   rotate(o?: Call): Promise<CertificateAuthority>
 }
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `token`: the response is a join token. `audit: 'always'`: the call is audited before the leader acts.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * @internal
- */
+/** @internal */
 export const authorityMethods = {
   invite: defineMethod({
     params: v.strictObject({ role: nodeRole }),

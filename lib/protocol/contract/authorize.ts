@@ -27,8 +27,8 @@ export function isControl(method: string): boolean {
 }
 
 /**
- * The access rules of every method, by its name on the wire. Only a control method has a `level`: the feature level (cluster-wide
- * API version) that introduced it.
+ * The access rules of every method, by its name on the wire. Only a control method has a `level`: the feature level that
+ * introduced it.
  */
 export const linkMethods: ReadonlyMap<string, LinkMethod & { readonly level?: number }> = new Map([
   ...Object.entries(peerMethods),

@@ -45,8 +45,8 @@ interface Common<Params> {
   /** The parameter that names the namespace whose audit trail gets the entry. Default: the namespace of the call. */
   readonly auditedIn?: keyof Params & string
   /**
-   * The feature level (cluster-wide API version) of the first release that implements the method. The operations that it writes
-   * have feature levels of their own.
+   * The feature level of the first release that implements the method. The operations that it writes have feature levels of their
+   * own.
    */
   readonly level: number
   /**

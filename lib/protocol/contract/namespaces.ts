@@ -160,17 +160,7 @@ export interface Namespaces {
 const sized = v.optional(v.array(v.strictObject({ name: shortText, sizeBytes: count })))
 const byName = v.strictObject({ name: shortText })
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `auditedIn`: the parameter that names the namespace whose audit trail records the call.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isList`: the leader serves one such read per event loop turn.
- * @internal
- */
+/** @internal */
 export const namespaceMethods = {
   'namespaces.create': defineMethod({
     params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),

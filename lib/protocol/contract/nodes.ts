@@ -210,13 +210,7 @@ export interface HostReport {
 }
 
 /**
- * A method is a write unless `effect` says otherwise. `ref` is a node's name, id or id prefix.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials. 'ownNode' adds the node itself.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale`: a 'marked' read works without a quorum, flagged as stale. An 'always' read never needs the leader.
- * - `isList`: the leader serves one such read per event loop turn.
+ * `ref` is a node's name, id or id prefix.
  * @internal
  */
 export const nodeMethods = {

@@ -36,12 +36,8 @@ export interface StackRecall {
 }
 
 const stack = shortText
-/**
- * The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature
- * level (cluster-wide API version) that introduced a method.
- */
+/** The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. */
 const deployers = { access: 'operators', keyRole: 'deployer', level: 7 } as const
-/** `target` lists the parameters that a retry with the same request id must repeat. */
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 /** A service's state as the client saw it. */
 const seen = v.strictObject({ id: shortText, version: count, specVersion: count, isRolling: v.boolean() })

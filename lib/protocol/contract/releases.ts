@@ -97,16 +97,7 @@ const stack = shortText
 /** No deploy comes near this. It bounds what a caller can store with a release. */
 const scaledMax = 10_000
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
- * @internal
- */
+/** @internal */
 export const releaseMethods = {
   'stacks.history': defineMethod({
     params: v.strictObject({ stack }),

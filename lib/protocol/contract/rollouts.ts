@@ -108,12 +108,7 @@ export interface ServiceRollouts {
 }
 
 /**
- * A method is a write unless `effect` says otherwise. `ref` is a name, an id or an id prefix.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * `ref` is a name, an id or an id prefix.
  * @internal
  */
 export const rolloutMethods = {

@@ -97,15 +97,7 @@ const holdMessage = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at mo
 export const routesWaitMs = 10_000
 const confirmedServicesMax = 10_000
 
-/**
- * Here and in `certificateMethods`, a method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale. `audit: 'always'`: every call is audited.
- * @internal
- */
+/** @internal */
 export const routeMethods = {
   /** A `forMs` of 0 ends the hold. */
   'routes.hold': defineMethod({

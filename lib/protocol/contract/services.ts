@@ -237,13 +237,7 @@ export interface Services extends ServiceRollouts {
 }
 
 /**
- * A method is a write unless `effect` says otherwise. `ref` is a name, an id or an id prefix.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
+ * `ref` is a name, an id or an id prefix.
  * @internal
  */
 export const serviceMethods = {

@@ -38,8 +38,7 @@ const names = v.pipe(v.array(v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096)
 
 /**
  * `machine` identifies the caller's host, and `sources` are the volumes and paths to look for. The caller needs a manager's
- * credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature level (cluster-wide API
- * version) that introduced the method.
+ * credentials (`access`), or an access key with at least the role `deployer`.
  * @internal
  */
 export const surveyMethods = {

@@ -57,7 +57,7 @@ export interface Status {
 
 /**
  * Open to every peer, client and access key. Clients choose their manager by this call, so it has its own limit on calls in
- * flight (`lane`). `level` is the feature level that introduced it.
+ * flight (`lane`).
  * @internal
  */
 export const statusMethods = {

@@ -204,16 +204,7 @@ export interface TaskPage extends List<Task> {
   readonly gaps?: readonly (readonly [task: string, gap: ObservationGap])[]
 }
 
-/**
- * The fields of a declaration:
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isList`: the leader serves one such read per event loop turn.
- * - `audit`: 'always' audits every call, and 'refusals' only denied ones.
- * @internal
- */
+/** @internal */
 export const taskMethods = {
   /**
    * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each response's `next`. Pages include the

@@ -213,7 +213,6 @@ function versionCursor<Params extends { readonly since?: Version }>(params: Para
 
 /**
  * Any manager serves a watch from its own state (`servedBy`), to any peer or client (`access`) and any access key (`keyRole`).
- * `level` is the feature level (cluster-wide API version) that introduced the method.
  * @internal
  */
 export const watchMethods = {

@@ -76,15 +76,7 @@ const op = v.variant('op', [
 const { least, most } = cacheBytesRange
 const sizeMessage = `expected whole bytes from ${least} (2 MiB) to ${most} (1 GiB)`
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `isBrief`: the leader does not cancel the call. `isSentOnce`: it does not recognise a repeat, so only the caller retries.
- * @internal
- */
+/** @internal */
 export const cacheMethods = {
   /**
    * Runs the operations in order, after a majority has confirmed the leader. It writes nothing to the log. `pass` is a single-use

@@ -65,19 +65,10 @@ const queue = v.custom<string>(isName, queueNameMessage)
 const id = v.custom<string>(isScheduleId, scheduleIdMessage)
 const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
 
-/**
- * Any peer or client may call these, but an access key needs at least the role `coordinator`. `level` is the feature level
- * (cluster-wide API version) that introduced them.
- */
+/** Any peer or client may call these, but an access key needs at least the role `coordinator`. */
 const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: levelFor('jobSchedules') } as const
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `audit: 'refusals'`: only denied calls are audited.
- * - `isQueued`: excess calls wait in the caller. `isList`: the leader serves one such read per event loop turn.
- * @internal
- */
+/** @internal */
 export const jobScheduleMethods = {
   /** `job` is a tuple whose first element is the schedule's id. Its delay is ignored. */
   'queues.schedule': defineMethod({

@@ -229,15 +229,7 @@ const check = v.strictObject({ key, version: condition, value })
 const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v.pipe(v.string(), v.maxLength(128))) })
 const requestId = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
 
-/**
- * A method is a write unless `effect` says otherwise. Any peer or client may call these (`access`).
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `isBrief`: the write goes to Raft at once, and cannot be cancelled. `isPut`: the caller may batch it into `kv.puts`.
- * - `isQueued`: excess calls wait in the caller. `isList`: the leader serves one such read per event loop turn.
- * @internal
- */
+/** @internal */
 export const kvMethods = {
   'kv.get': defineMethod({
     params: v.strictObject({ key, stale: v.boolean() }),

@@ -299,17 +299,7 @@ const timeMs = integer(0, 8.64e15)
 const claimName = v.custom<string>(isClaimName, claimNameMessage)
 const byLease = v.strictObject({ lease: id })
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `lane`: a class of calls with its own in-flight limit, so that other traffic cannot starve it.
- * - `isBrief`: the write goes to Raft at once, and cannot be cancelled. `isReopened`: the reader reopens a broken stream.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * @internal
- */
+/** @internal */
 export const leaseMethods = {
   /**
    * Only a peer sends `epoch`, which rises with each of its starts. With `mayExtend`, the leader lengthens a lease that is too

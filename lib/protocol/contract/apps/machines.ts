@@ -169,16 +169,7 @@ export type MachineResponse =
 const name = v.custom<string>(isMachineName, machineNameMessage)
 const message = v.pipe(bytes, v.maxLength(messageBytesMax))
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isQueued`: excess calls wait in the caller. `isList`: the leader serves one such read per event loop turn.
- * @internal
- */
+/** @internal */
 export const machineMethods = {
   /** `index` is the command's position in the log. */
   'machines.propose': defineMethod({

@@ -339,20 +339,11 @@ const notes = atMost(
   jobsPerCommand,
 )
 
-/**
- * Any peer or client may call these. `keyRole` is the least role that an access key needs, and `level` the feature level
- * (cluster-wide API version) that introduced a method.
- */
+/** Any peer or client may call these. */
 const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: 5 } as const
 
 /**
- * A method is a write unless `effect` says otherwise. A worker holds its jobs under a `lease`, which it keeps renewing.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `lane`: a class of calls with its own in-flight limit, so that other traffic cannot starve it.
- * - `isBrief`: the write goes to Raft at once, and cannot be cancelled. `isReopened`: the reader reopens a broken stream.
- * - `isQueued`: excess calls wait in the caller. `isList`: the leader serves one such read per event loop turn.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `audit`: 'changes' audits each write, and 'refusals' only denied calls.
+ * A worker holds its jobs under a `lease`, which it keeps renewing.
  * @internal
  */
 export const queueMethods = {

@@ -68,13 +68,7 @@ export const handoverMethod = defineMethod({
   level: levelFor('topicHandover'),
 })
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * @internal
- */
+/** @internal */
 export const topicMethods = {
   'topics.handover': handoverMethod,
   'topics.send': defineMethod({

@@ -34,7 +34,7 @@ export const backupMethods = {
   /**
    * Streams the chunks of the backup file, encrypted with `key`, which never appears in an error (`hidden`). Any manager serves
    * it from its own state, and every call is audited. The caller needs a manager's credentials (`access`) or a cluster admin's
-   * access key (`keyRole`). `level` is the feature level (cluster-wide API version) that introduced the method.
+   * access key (`keyRole`).
    */
   backup: defineMethod({
     params: v.strictObject({ ...backupKey, images: v.exactOptional(v.literal(true)) }),

@@ -77,15 +77,7 @@ export const writeBytesMax = 2 * 1024 * 1024
 export const blobDigest = v.pipe(v.string(), v.regex(blobDigestForm, `expected ${expectedBlobDigest}`))
 const digests = v.pipe(v.array(blobDigest), v.maxLength(digestsPerCallMax))
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `audit: 'refusals'`: only denied calls are audited.
- * @internal
- */
+/** @internal */
 export const blobMethods = {
   'blobs.missing': defineMethod({
     params: v.strictObject({ digests }),

@@ -132,17 +132,7 @@ const buildSettings = v.strictObject({
 const passwordMessage = `expected a text of at most ${passwordCharsMax} characters`
 const password = v.pipe(v.string(passwordMessage), v.maxLength(passwordCharsMax, passwordMessage))
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `audit`: 'always' audits every call, and 'refusals' only denied ones. `hidden`: a parameter that errors never show.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale. Other reads then fail.
- * - `isList`: the leader serves one such read per event loop turn.
- * @internal
- */
+/** @internal */
 export const imageMethods = {
   /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
   'images.pin': defineMethod({

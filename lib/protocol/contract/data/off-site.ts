@@ -267,22 +267,12 @@ export type GroupItem =
 const secret = v.optional(v.pipe(v.string('expected a text'), v.maxLength(8_192, 'expected at most 8,192 characters')))
 const url = v.pipe(v.string(), v.maxLength(4_400))
 const retentionCount = v.pipe(count, v.maxValue(10_000))
-/**
- * The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). `level` is the feature level
- * (cluster-wide API version) that introduced a method.
- */
+/** The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). */
 const adminOnly = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
 const reads = { ...adminOnly, params: nothing, effect: 'read', stale: 'refused' } as const
 const writes = { ...adminOnly, result: returns<null>(), effect: 'write' } as const
 
-/**
- * The other fields of a declaration:
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale`: without a quorum, a read is 'refused', or 'marked' as stale. An 'always' read never needs the leader.
- * - `audit: 'always'`: every call is audited. `hidden`: a parameter that errors never show.
- * - `isBulk`: the stream gets a larger flow control window.
- * @internal
- */
+/** @internal */
 export const offSiteMethods = {
   'backups.plan': defineMethod({ ...reads, result: returns<RunPlan>() }),
   /**

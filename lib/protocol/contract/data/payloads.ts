@@ -113,13 +113,7 @@ export interface Configs {
 const newPayload = v.strictObject({ name: v.string(), data: bytes, labels, note: v.optional(v.string()) })
 
 /**
- * A method is a write unless `effect` says otherwise. `ref` is a name, an id or an id prefix.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `hidden`: a parameter that errors never show. `isList`: the leader serves one such read per event loop turn.
+ * `ref` is a name, an id or an id prefix.
  * @internal
  */
 export const payloadMethods = {

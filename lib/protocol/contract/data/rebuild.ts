@@ -108,18 +108,11 @@ export interface Rebuilds {
   endRehearsal(o?: Call): Promise<void>
 }
 
-/**
- * The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). `level` is the feature level
- * (cluster-wide API version) that introduced the methods.
- */
+/** The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). */
 const forAdmins = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
 const archive = v.strictObject({ binding: v.string(), nodeName: v.string(), sizeBytes: v.number(), isUnchanged: v.boolean() })
 
-/**
- * A method is a write unless `effect` says otherwise. `target` lists the parameters that a retry with the same request id must
- * repeat.
- * @internal
- */
+/** @internal */
 export const rebuildMethods = {
   'rebuild.status': defineMethod({
     ...forAdmins,

@@ -39,12 +39,8 @@ export interface StackMemory {
   readonly unfinished?: number
 }
 
-/**
- * The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature
- * level (cluster-wide API version) that introduced the methods.
- */
+/** The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. */
 const deployers = { access: 'operators', keyRole: 'deployer', level: levelFor('retainedServices') } as const
-/** `target` lists the parameters that a retry with the same request id must repeat. */
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(retainedServicesMax))
 

@@ -43,11 +43,7 @@ export interface BegunStackMove extends Omit<StackMove, 'transfer'> {
 }
 
 const path = v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096))
-/**
- * The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature
- * level (cluster-wide API version) that introduced the methods. `target` lists the parameters that a retry with the same request
- * id must repeat.
- */
+/** The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. */
 const writes = { access: 'operators', keyRole: 'deployer', level: 8, effect: 'write', target: ['stack'] } as const
 
 /**

@@ -211,16 +211,7 @@ const streams = { ...forDeployers, result: returns<Uint8Array>(), effect: 'strea
 export const haveBytesMax = 4 * 1024 * 1024
 export const feedBytesMax = 1024 * 1024
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `audit`: 'always' audits every call, and 'refusals' only denied ones.
- * @internal
- */
+/** @internal */
 export const transferMethods = {
   'volumes.move': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
   'volumes.moveBack': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name }) }),

@@ -127,16 +127,7 @@ const filesReport = v.variant('type', [
   v.strictObject({ type: v.literal('unchanged'), copy: v.string() }),
 ])
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the values that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
- * @internal
- */
+/** @internal */
 export const volumeMethods = {
   'volumes.list': defineMethod({
     params: v.strictObject({ loose: v.optional(v.boolean()) }),

@@ -36,16 +36,7 @@ const entry = v.strictObject({
   count: v.optional(count),
 })
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `outlivesNamespace`: the cluster's admin may also ask about a removed namespace.
- * @internal
- */
+/** @internal */
 export const auditMethods = {
   /** A page of the entries with ids above `after`. The next page begins after `newest`. */
   'audit.list': defineMethod({

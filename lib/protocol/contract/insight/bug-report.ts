@@ -56,8 +56,7 @@ export type PeerReportFetcher = (node: string, address: string) => Promise<PeerR
 export const bugReportMethods = {
   /**
    * Any manager asks the node `ref` directly, without the leader (`stale: 'always'`). Without `ref`, it reports on itself. The
-   * caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). `level` is the feature level
-   * (cluster-wide API version) that introduced the method.
+   * caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`).
    */
   'nodes.report': defineMethod({
     params: v.strictObject({ ref: v.exactOptional(ref) }),

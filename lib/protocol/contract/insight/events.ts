@@ -38,7 +38,7 @@ export const eventMethods = {
   /**
    * Events with ids above `after`. Without a quorum, the response is marked as stale. A caller with a worker's credentials is
    * 'restricted': the server sets `restrictedTo`, and leaves out events about secrets and configs. An access key needs at least
-   * the role `viewer`. `level` is the feature level (cluster-wide API version) that introduced the method.
+   * the role `viewer`.
    */
   'events.list': defineMethod({
     params: v.strictObject({ after: count, sinceMs: v.number(), restrictedTo }),

@@ -111,9 +111,8 @@ export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
 export type LogRequest = Validated<v.InferOutput<typeof logRequest>>
 
 /**
- * Any peer or client may read logs (`access`), but an access key needs at least the role `viewer`. `level` is the feature level
- * (cluster-wide API version) that introduced the method. `cursor` lets a followed stream resume after a break without repeating
- * lines.
+ * Any peer or client may read logs (`access`), but an access key needs at least the role `viewer`. `cursor` lets a followed
+ * stream resume after a break without repeating lines.
  * @internal
  */
 export const logMethods = {

@@ -133,16 +133,7 @@ const secretMessage = 'expected a text of 1 to 1,024 characters'
 const isWebUrl = (text: string): boolean => text.length <= 2_048 && /^https?:\/\/\S+$/i.test(text) && URL.canParse(text)
 const adminOnly = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs. 'none' admits no key.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'always'`: the manager that is asked handles the read itself, even without a quorum.
- * - `audit: 'always'`: every call is audited. `hidden`: a parameter that errors never show.
- * @internal
- */
+/** @internal */
 export const problemMethods = {
   /**
    * The handler contacts the leader itself, so that it need not wait for an election that cannot happen. With `own`, it responds
