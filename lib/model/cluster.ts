@@ -21,7 +21,7 @@ export interface ClusterRecord {
    * expire.
    */
   readonly formerNodes: readonly FormerNode[]
-  /** The feature level: the set of features that all managers support. Absent means 1. See `model/level`. */
+  /** The feature level. Absent means 1. See `model/level`. */
   readonly level?: number | undefined
   /**
    * How many managers were expected when the cluster was bootstrapped (the `expect` option). Managers that were started without

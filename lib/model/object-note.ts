@@ -1,6 +1,6 @@
 /**
  * A note is text that a client stores with a service, secret, config or network. skein never interprets it. Notes need feature
- * level 5; the level is the version of the feature set that all managers support.
+ * level 5.
  */
 
 import { levelFor } from './capabilities.js'

@@ -60,8 +60,7 @@ export interface ManagerPartDeps {
   /** Receives the cluster's trusted roots and removed nodes whenever the cluster record changes. */
   learn(update: TrustUpdate): void
   /**
-   * Receives the cluster's feature level (the version of the feature set that all managers support), at startup and on changes.
-   * It is recorded so that older releases refuse the directory.
+   * Receives the cluster's feature level, at startup and on changes. It is recorded so that older releases refuse the directory.
    */
   levelIs(level: number): void
   /** Called when the tables list another node, so that the directory is no longer marked `standalone`. */

@@ -3,8 +3,7 @@ import { SkeinError } from '../errors.js'
 
 /**
  * A field name with this suffix may be ignored by a reader that does not know it. Such fields are sent only to peers with a
- * feature level (protocol version) of 2 or higher. Any other unknown field is refused by name, because it may change the
- * request's meaning.
+ * feature level of 2 or higher. Any other unknown field is refused by name, because it may change the request's meaning.
  */
 export const ignorableSuffix = '?'
 

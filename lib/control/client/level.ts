@@ -1,6 +1,6 @@
 /**
- * The client's `cluster.level` API. The feature level is the set of features that all managers support, and it rises once they
- * are all upgraded. `hold` pins the current level with a label on the managers, and `release` removes that label.
+ * The client's `cluster.level` API. The feature level rises once all managers are upgraded. `hold` pins the current level with a
+ * label on the managers, and `release` removes that label.
  */
 
 import { findLevel, holdLabel } from '../../model/level.js'

@@ -311,7 +311,7 @@ export function findReleases({ view }: ProblemContext): readonly FoundProblem[] 
     ]
   }
   const level = findLevel(view.cluster, view.nodes())
-  // An operator may hold the feature level (the set of features in use), so that a downgrade stays possible.
+  // An operator may hold the feature level, so that a downgrade stays possible.
   if (level.type !== 'stay' || !level.because.some(({ why }) => why === 'held')) return []
   const remedy = 'run skein level release, once you no longer need to downgrade'
   return [{ ...common, title: `Feature level ${level.level} is held`, detail: 'newer features are unavailable', remedy }]

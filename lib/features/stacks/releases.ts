@@ -58,7 +58,6 @@ export async function leaderRunsReleases(flow: Workflow): Promise<boolean> {
   return supports(await levelOfCluster(flow, flow.call), 'submittedReleases')
 }
 
-/** The cluster's feature level: the set of features that all its managers support. */
 export async function levelOfCluster({ cluster }: Workflow, call: Call): Promise<number> {
   return (await cluster.clusterStatus(call)).level ?? 1
 }

@@ -3,8 +3,8 @@
  * with its Node and systemd unit. Each version has its own folder on the server, and a switch restarts the peer from another
  * folder.
  *
- * The cluster's feature level is the set of features that all managers support. Once it rises, older versions cannot run. So
- * during the upgrade a label on the managers (a "hold") keeps it down, and a server that fails can be switched back.
+ * Once the cluster's feature level rises, older versions cannot run. So during the upgrade a label on the managers (a "hold")
+ * keeps it down, and a server that fails can be switched back.
  */
 
 import { randomBytes } from 'node:crypto'

@@ -1,7 +1,6 @@
 /**
  * The cluster's record of which off-site backups hold which volumes. In each entry, `run` is the backup's name, `target`
- * identifies where it is stored, and `saved` lists its volumes by the checksums of their names. A feature level is the version of
- * the feature set that all managers support. Pure.
+ * identifies where it is stored, and `saved` lists its volumes by the checksums of their names. Pure.
  */
 
 import { crc32 } from 'node:zlib'

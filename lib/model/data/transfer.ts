@@ -2,8 +2,7 @@
  * The replicated records of transfers, which move, snapshot (`copy`) or restore volumes and directories, and of the data copies
  * that they leave on nodes. A transfer copies in repeated passes while the tasks run, and ends with a last pass. A binding
  * records which node has a volume's data; a move switches it to the target node. `before` is a service's pre-snapshot command. A
- * retired volume is one that no task uses any more, and that is kept for a limited time. "Level" means the feature level, the
- * version of the feature set that all managers support.
+ * retired volume is one that no task uses any more, and that is kept for a limited time.
  */
 
 import type { InNamespace } from '../tenants/namespace.js'

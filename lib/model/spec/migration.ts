@@ -1,7 +1,4 @@
-/**
- * A migration is a service without a cron schedule that another service waits for with `service_completed_successfully`. A
- * feature level is the version of the feature set that all managers support.
- */
+/** A migration is a service without a cron schedule that another service waits for with `service_completed_successfully`. */
 
 import { resolveDependency } from './order.js'
 import type { ServiceSpec } from './service.js'

@@ -1,8 +1,7 @@
 /**
- * Metadata for each field of a resolved task, the form with defaults that workers receive. `level` is the feature level (the
- * version of skein's feature set) that a worker must support to obey the field. `change: 'replace'` means that changing the field
- * replaces the task, and `fields` describes nested objects. The rows are those of the user's spec (`specFields`), except where
- * resolving renames or adds a field.
+ * Metadata for each field of a resolved task, the form with defaults that workers receive. `level` is the feature level that a
+ * worker must support to obey the field. `change: 'replace'` means that changing the field replaces the task, and `fields`
+ * describes nested objects. The rows are those of the user's spec (`specFields`), except where resolving renames or adds a field.
  */
 
 import type { ResolvedServiceSpec } from './service.js'

@@ -1,7 +1,6 @@
 /**
  * Types and helpers for the `spec-fields` table. The table has one row for each field of a service spec, with its schema,
- * default, effect on running tasks, and feature level: the version of skein's feature set that introduced it. The types make a
- * missing row a compile error.
+ * default, effect on running tasks, and the feature level that introduced it. The types make a missing row a compile error.
  */
 
 import { isFirstLevel } from '../capabilities.js'

@@ -1,7 +1,7 @@
 /**
  * A table with one row for each field of a service spec, like the options of `docker service create`. Validation, defaults and
  * these rules all come from the rows, so that they cannot disagree:
- * - `level`: the feature level (the version of skein's feature set) that all managers must support for the field.
+ * - `level`: the feature level that all managers must support for the field.
  * - `change`: a new value can `replace` the tasks, `keep` them, or start a new spec `version` and keep the tasks that still fit
  * the placement. With `ports`, tasks are replaced only if the ports that they listen on change.
  * - `tenant`: true if namespaces other than `default` may set the field, or a rule that decides by the value.

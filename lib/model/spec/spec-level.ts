@@ -1,7 +1,6 @@
 /**
- * Computes the lowest feature level (the version of skein's feature set) that supports every field of a spec, so that older
- * managers and workers never get a field that they do not understand. The levels come from the `spec-fields` table. An unlisted
- * field counts as this release's level.
+ * Computes the lowest feature level that supports every field of a spec, so that older managers and workers never get a field
+ * that they do not understand. The levels come from the `spec-fields` table. An unlisted field counts as this release's level.
  */
 
 import { posix } from 'node:path'

@@ -1,6 +1,6 @@
 /**
  * A table with one row for each field of `spec.task`: what one container or process runs with, like the options of `docker run`.
- * - `level`: the feature level (the version of skein's feature set) that managers and workers must support for the field.
+ * - `level`: the feature level that managers and workers must support for the field.
  * - `change`: always `replace`, because a running task cannot change these settings.
  * - `tenant`: whether namespaces other than `default` may set the field. True allows it, a string names the permission that the
  * namespace needs, and an entry of `rules` decides by the value.

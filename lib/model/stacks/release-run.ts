@@ -1,7 +1,7 @@
 /**
- * The intent, steps and progress of a release, which is one deploy of a stack. From feature level 7 (the version of the feature
- * set that all managers support) they are stored in the release's record, and the leader executes the steps. An "address" is an
- * HTTP route or a published port. A migration is a service that must complete successfully before its dependants are updated.
+ * The intent, steps and progress of a release, which is one deploy of a stack. From feature level 7 they are stored in the
+ * release's record, and the leader executes the steps. An "address" is an HTTP route or a published port. A migration is a
+ * service that must complete successfully before its dependants are updated.
  */
 import type { ServiceSpec } from '../spec/service.js'
 import type { KeyHolder } from '../tenants/access-key.js'

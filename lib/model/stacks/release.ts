@@ -1,7 +1,7 @@
 /**
  * The replicated record of a release, which is one deploy of a stack. It never contains `undefined`. The fence types order
- * concurrent deploys of a stack: once a later deploy has written, an earlier one is "overtaken" and cannot overwrite it. "Level"
- * means the feature level, the version of the feature set that all managers support. Releases need level 5.
+ * concurrent deploys of a stack: once a later deploy has written, an earlier one is "overtaken" and cannot overwrite it. Releases
+ * need feature level 5.
  */
 
 import type { InNamespace } from '../tenants/namespace.js'

@@ -1,8 +1,7 @@
 /**
  * The replicated records of a rolling update (rollout), of the earlier versions kept for rollback, and of a node drain. They
  * never contain `undefined`. A slot is one replica. A version is "proven" once it has passed its trial, which means running for
- * `monitorMs`. "Level" means the feature level, the version of the feature set that all managers support. These records need
- * level 3.
+ * `monitorMs`. These records need feature level 3.
  */
 import type { CanaryRecord } from './canary.js'
 import type { RollbackPolicy } from './rollout-policy.js'

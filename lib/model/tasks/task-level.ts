@@ -5,9 +5,9 @@ import { levelOfTaskFields } from '../spec/spec-level.js'
 import { hasTemplate } from './task-templates.js'
 
 /**
- * The feature level (the version of skein's feature set) that a node's release must support to run this task correctly. It
- * depends on the fields that the task uses, and on templates such as `{{.Task.Slot}}` in its environment. At cluster level 1 any
- * node qualifies, because the oldest manager would accept any node too.
+ * The feature level that a node's release must support to run this task correctly. It depends on the fields that the task uses,
+ * and on templates such as `{{.Task.Slot}}` in its environment. At cluster level 1 any node qualifies, because the oldest manager
+ * would accept any node too.
  */
 export function levelOfTask(cluster: Pick<ClusterRecord, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
   if (!supports(cluster, 'placementByRelease')) return 1

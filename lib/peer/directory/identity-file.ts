@@ -56,8 +56,7 @@ export class OwnIdentity {
   }
 
   /**
-   * Saves the cluster's feature level (the version of the feature set that all managers support), so that older releases refuse
-   * this directory. They would apply new commands differently.
+   * Saves the cluster's feature level, so that older releases refuse this directory. They would apply new commands differently.
    */
   levelIs(level: number): void {
     if (this.now.format < level) this.#saveInBackground({ ...this.now, format: level })

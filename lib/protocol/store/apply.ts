@@ -67,8 +67,8 @@ function recordOutcome(tables: Tables, { requestId: id, fingerprints }: StoreCom
 }
 
 /**
- * Drops the parts of an error that differ between releases, because all managers at one feature level (the protocol version that
- * they all support) must store the same bytes. Messages may be worded differently, and older releases lack `detail.reason`.
+ * Drops the parts of an error that differ between releases, because all managers at one feature level must store the same bytes.
+ * Messages may be worded differently, and older releases lack `detail.reason`.
  */
 function storedRejection({ code, message, detail }: Extract<CommandOutcome, { ok: false }>, level: number): CommandOutcome {
   return {

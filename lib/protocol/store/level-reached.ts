@@ -1,6 +1,6 @@
 /**
- * Keeps operations out of the Raft log until every manager can apply them. The cluster's feature level is the set of features
- * that all its managers support, and each operation declares the level that it needs.
+ * Keeps operations out of the Raft log until every manager can apply them. Each operation declares the feature level that it
+ * needs.
  */
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'

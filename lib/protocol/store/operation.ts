@@ -1,7 +1,7 @@
 /**
  * Helpers for declaring an operation, one change to the replicated tables within a Raft log entry. A declaration gives its fields
- * (as readers, which validate decoded values), the feature level (protocol version) that all managers must support, and the
- * function that applies it on every manager. That function writes to a draft, the transaction of its command.
+ * (as readers, which validate decoded values), the feature level that all managers must support, and the function that applies it
+ * on every manager. That function writes to a draft, the transaction of its command.
  */
 import { object, type Read, type Reader, tagged } from '../../base/wire/decode.js'
 import type { StoreDraft } from './draft.js'

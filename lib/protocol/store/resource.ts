@@ -44,8 +44,7 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
    */
   readonly keepsEveryWrite?: true
   /**
-   * Derives events from a change. All replicas must derive the same events, so other rules or messages need a new feature level
-   * (protocol version).
+   * Derives events from a change. All replicas must derive the same events, so other rules or messages need a new feature level.
    */
   readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, emit: EmitEvent) => void>
 }

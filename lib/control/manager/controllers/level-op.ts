@@ -1,4 +1,4 @@
-/** Builds the store operation that raises the cluster's feature level, which is the set of features that all managers support. */
+/** Builds the store operation that raises the cluster's feature level. */
 
 import { supports } from '../../../model/capabilities.js'
 import type { Op } from '../../../protocol/store/command.js'

@@ -40,7 +40,7 @@ export function offSiteHandlers(
   data: BackupRunData,
 ): Handlers<keyof typeof offSiteMethods> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
-  // Waits until the cluster's feature level (what all managers support) allows off-site backups. The operation is only a sample.
+  // Waits until the cluster's feature level allows off-site backups. The operation is only a sample.
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
     levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
   return {

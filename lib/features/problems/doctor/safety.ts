@@ -138,7 +138,7 @@ function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding 
   }
   const versions = [...byVersion].sort(([a], [b]) => compareVersions(a, b))
   const levelCheck = findLevel({ level }, nodes)
-  // An operator may hold the feature level (the set of features in use), so that a downgrade stays possible.
+  // An operator may hold the feature level, so that a downgrade stays possible.
   const holders = levelCheck.type === 'stay' ? levelCheck.because.filter(({ why }) => why === 'held') : []
   const releases = versions.map(([version, its]) => ({ version, nodes: nodeNames(its) }))
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [

@@ -30,8 +30,7 @@ async function status(session: CliSession): Promise<ExitCode> {
   const response = await (await session.cluster()).clusterStatus(session.call)
   if (response.stale) session.output.printStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
-  // `level` is the cluster's feature level: the set of features that all managers support. Details that need a higher one are not
-  // requested.
+  // `level` is the cluster's feature level. Details that need a higher one are not requested.
   const [services, list, backups] = await Promise.all([
     isForPeople && !response.stale && supports(response, 'serviceSummaries') ? serviceLines(session) : [],
     isForPeople || session.output.options.format !== 'table' ? problemsOf(session, response) : 'not asked',

@@ -1,6 +1,6 @@
 /**
- * `skein level`: shows and controls the feature level, the set of features that all managers support. It rises automatically once
- * all are upgraded, unless it is held to keep a downgrade possible.
+ * `skein level`: shows and controls the feature level. It rises automatically once all managers are upgraded, unless it is held
+ * to keep a downgrade possible.
  */
 import type { Command } from 'commander'
 import type { LevelObstacle } from '../../../model/level.js'

@@ -31,10 +31,7 @@ const newKey = {
   createdBy: string,
 }
 
-/**
- * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
- * its command names no requester.
- */
+/** An `isAnonymous` operation makes no event, so its command names no requester. */
 export const accessKeyOps = {
   'access.create': operation({ level: 5, fields: newKey }, (draft, op) => {
     const { tables, atMs, version } = draft

@@ -22,10 +22,7 @@ export const auditFields: Reader<AuditFacts> = object({
   count: optional(natural),
 })
 
-/**
- * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
- * its command names no requester.
- */
+/** An `isAnonymous` operation makes no event, so its command names no requester. */
 export const auditOps = {
   /** For calls that change no table. A change carries its entry in `CommandHead.audit`. */
   'audit.add': operation(

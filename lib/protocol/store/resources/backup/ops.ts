@@ -14,8 +14,8 @@ import { projectChecksums } from '../stack/queries.js'
 import { historyFields, knownBackup, scheduleFields } from './rows.js'
 
 /**
- * `level` is the feature level (protocol version) that all managers must support, and a last function argument raises it for
- * newer fields. An `isAnonymous` operation makes no event, so its command names no requester.
+ * A last function argument raises an operation's `level` for newer fields. An `isAnonymous` operation makes no event, so its
+ * command names no requester.
  */
 export const backupOps = {
   'backups.schedule': operation(

@@ -23,10 +23,7 @@ const ofBlob = { namespace: optional(string), digest: string }
 const usedReservedMs = 10_000
 const tagsMax = 10_000
 
-/**
- * `level` is the feature level (protocol version) that all managers must support. A blob's `file` is the hash of its encrypted
- * bytes, and is set once the upload is complete.
- */
+/** A blob's `file` is the hash of its encrypted bytes, and is set once the upload is complete. */
 export const blobOps = {
   /**
    * Announces an upload to the node `uploadAt`, or extends a stored blob's reservation. An existing record of a stored blob, or

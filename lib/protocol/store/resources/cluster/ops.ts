@@ -40,10 +40,7 @@ const access: Reader<Access> = object({
   keyring: maybeKeyring,
 })
 
-/**
- * The feature level is the protocol version that all managers support. An operation's `level` is the lowest at which it may be
- * written.
- */
+/** An operation's `level` is the lowest at which it may be written. */
 export const clusterOps = {
   'cluster.found': operation({ level: 1, fields: { id: string, access, settings } }, (draft, { id, access, settings }) => {
     const { cluster } = draft.tables

@@ -24,10 +24,7 @@ const copyFields = {
   undoUntilMs: optional(number),
 }
 
-/**
- * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
- * its command names no requester.
- */
+/** An `isAnonymous` operation makes no event, so its command names no requester. */
 export const diskOps = {
   /**
    * Sizes that are neither `changed` nor `gone` are kept. `holds` replaces the list of services that are held back on the node

@@ -28,10 +28,7 @@ const absentOrVersion: Reader<number | 'absent'> = (value, path) => (value === '
 const put = { key: string, value: bytes, ifVersion: optional(absentOrVersion) }
 const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string) }
 
-/**
- * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
- * its command names no requester. An undefined `namespace` means `default`.
- */
+/** An `isAnonymous` operation makes no event, so its command names no requester. An undefined `namespace` means `default`. */
 export const kvOps = {
   /** Rejects the command unless the key has this version and this value. */
   'kv.check': operationInNamespace(

@@ -35,10 +35,7 @@ export const rowsMax = { lease: 20_000, claim: 20_000 }
 const kind = oneOf(...claimKinds)
 const timetable = object({ expression: string, timezone: string, missed: oneOf('skip', 'run-once') })
 
-/**
- * `level` is the feature level (protocol version) that all managers must support. `wallMs` is the leader's wall clock. A
- * command's own time can run ahead of it (see `protocol/store/leader-time`).
- */
+/** `wallMs` is the leader's wall clock. A command's own time can run ahead of it (see `protocol/store/leader-time`). */
 export const leaseOps = {
   /**
    * Also ends the leases of the node's earlier processes, which have a lower `epoch`. The new lease's id is

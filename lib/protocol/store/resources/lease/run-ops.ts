@@ -21,7 +21,7 @@ import { quotaOf, rejectOverQuota } from '../namespace/quotas.js'
 export const dutiesMax = 1_000
 export const runsRetained = 20
 
-/** `level` is the feature level (protocol version) that all managers must support. `wallMs` is the leader's wall clock. */
+/** `wallMs` is the leader's wall clock. */
 export const runOps = {
   /**
    * Starts the run for the scheduled time `forMs`, if the claim holds the schedule and that time may still start. The duty's

@@ -35,8 +35,7 @@ const version = optional(natural)
 
 /**
  * `name` is a `machineKey`, which includes the namespace. The `version` field is that of the app's code, whereas `draft.version`
- * is the command's log index. A machine's id is the index that created it. `level` is the feature level (protocol version) that
- * all managers must support.
+ * is the command's log index. A machine's id is the index that created it.
  */
 export const machineOps = {
   /** Creates the record unless it exists. */

@@ -9,9 +9,9 @@ import type { FieldsOf, OperationTraits, ReaderShape, StoreOperation } from '../
 import { checkNamespace, needOfNamespace } from './queries.js'
 
 /**
- * Like `operation`: `fields` validates the operation, `apply` changes the tables, and `needs` gives the feature level (protocol
- * version) that its newer fields require of all managers. With a namespace, the operation needs feature level 5, and is refused
- * if the namespace is missing or is being purged (emptied for removal).
+ * Like `operation`: `fields` validates the operation, `apply` changes the tables, and `needs` gives the feature level that its
+ * newer fields require of all managers. With a namespace, the operation needs feature level 5, and is refused if the namespace is
+ * missing or is being purged (emptied for removal).
  */
 export function operationInNamespace<S extends ReaderShape>(
   { fields, ...traits }: OperationTraits & { readonly fields: S },

@@ -1,7 +1,4 @@
-/**
- * The Raft log operations that create, update, purge and remove namespaces. Every manager applies them deterministically. An
- * operation's `level` is the feature level (the feature set that all managers support) that it needs.
- */
+/** The Raft log operations that create, update, purge and remove namespaces. Every manager applies them deterministically. */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, natural, optional, type Reader, record, string } from '../../../../base/wire/decode.js'

@@ -25,7 +25,7 @@ import { rejectOverQuota } from '../namespace/quotas.js'
 import { withdrawNetwork } from '../routed/ops.js'
 import { rangesOfNetworks, rejectOverlap } from '../routed/subnets.js'
 
-/** `level` is the feature level that all managers must support. The `needOf…` functions raise it if a newer field is used. */
+/** The `needOf…` functions raise an operation's `level` if a newer field is used. */
 export const networkOps = {
   'network.create': operation(
     {

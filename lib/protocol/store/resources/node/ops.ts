@@ -49,7 +49,6 @@ const description = transform(anything, checkNodeDescription)
 const raftId: Reader<number | undefined> = (value, path) =>
   value === undefined || value === null ? undefined : natural(value, path)
 
-/** An operation's `level` is the feature level that all managers must support before it can be used. */
 export const nodeOps = {
   'node.create': operation(
     {

@@ -21,7 +21,7 @@ import { reclaimPayloads } from './reclaim.js'
 const named = { id: string, name: string, labels: record(string) }
 const optionals = { namespace: optional(string), note: optional(string) }
 
-/** `level` is the feature level that all managers must support. The `needOf…` functions raise it if a newer field is used. */
+/** The `needOf…` functions raise an operation's `level` if a newer field is used. */
 export const payloadOps = {
   /** The leader encrypted the value for this id, so the log never holds the plaintext. */
   'secret.create': operation(

@@ -14,7 +14,7 @@ import { hostFindings } from './rows.js'
 
 const notice = object({ id: string, kind: string, severity: string, title: string, sinceMs: number, namespace: optional(string) })
 
-/** `level` is the feature level that all managers must support. With `isAnonymous`, the log entry does not name the requester. */
+/** With `isAnonymous`, the log entry does not name the requester. */
 export const problemOps = {
   /**
    * `sealed` is the encrypted URL and secret, and `receiver` is an id that changes with the URL. A new receiver starts without

@@ -49,9 +49,8 @@ const naturalOrNull: Reader<number | null> = (value, path) => (value === null ? 
 const jobSelector = { queue: string, ids: optional(array(string)), count: natural }
 
 /**
- * `level` is the feature level that all managers must support. With `isAnonymous`, the log entry does not name the requester.
- * `settleQueue(draft, key, n)` drops up to `n` finished jobs that are past their retention, and deletes the queue if it is
- * unused.
+ * With `isAnonymous`, the log entry does not name the requester. `settleQueue(draft, key, n)` drops up to `n` finished jobs that
+ * are past their retention, and deletes the queue if it is unused.
  */
 export const queueOps = {
   /**

@@ -51,10 +51,7 @@ const spansRetained = 8
 /** If a due job cannot be added, the schedule retries after half of the time by which it is overdue, within these bounds. */
 const [retryMsMin, retryMsMax] = [1_000, 30_000]
 
-/**
- * `level` is the feature level that all managers must support. `wallMs` is the leader's wall clock, and `dueMs` is when a
- * schedule fires next.
- */
+/** `wallMs` is the leader's wall clock, and `dueMs` is when a schedule fires next. */
 export const scheduleOps = {
   /** `job` has the schedule's id. `dueMs` counts only if the schedule is new, has finished, or changes its timing. The result is 1 if it is new. */
   'queue.schedule': operationInNamespace(

@@ -10,7 +10,7 @@ import { loginScopeOf } from '../../../../model/data/image.js'
 import { operation } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 
-/** `level` is the feature level that all managers must support. Credentials in a namespace also need the level of namespaces. */
+/** Credentials in a namespace also need the level of namespaces. */
 export const registryOps = {
   /** Replaces any earlier credentials for the registry. The leader has encrypted the password. */
   'registry.login': operation(

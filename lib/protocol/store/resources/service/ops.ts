@@ -64,9 +64,7 @@ const decidedSpec: Reader<ServiceSpec> = (value, path) => {
 const rollback = optional(object({ to: natural, failure: optional(string), failedTask: optional(string) }))
 const handover = optional(object({ keeps: array(string) }))
 
-/**
- * `level` is the feature level that all managers must support. The function after an operation's body raises it for newer fields.
- */
+/** The function after an operation's body raises its `level` for newer fields. */
 export const serviceOps = {
   /** Handlers submit this and `service.update`, but `./decide` turns both into `service.write` before they reach the log. */
   'service.create': operation(

@@ -20,10 +20,7 @@ import { beforeRebinding } from '../transfer/ends.js'
 import { isReleasable, transferHolding } from '../transfer/queries.js'
 import { boundDataOfTask, boundVolumesOfTask, hasMarks, volumeOwnerOf } from './queries.js'
 
-/**
- * `level` is the feature level that all managers must support. `beforeRebinding` cancels running snapshots of the data, and
- * throws if it is being moved or restored.
- */
+/** `beforeRebinding` cancels running snapshots of the data, and throws if it is being moved or restored. */
 export const volumeOps = {
   /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
   'volume.adopt': operation({ level: 3, fields: { name: string, node: optional(string) } }, (draft, { name, node }) => {

@@ -20,7 +20,7 @@ import { activeTransferOf, isInUse, nodeOfCopy } from '../transfer/queries.js'
 import { writeBinding } from './ops.js'
 import { namespaceOfData } from './queries.js'
 
-/** `level` is the feature level that all managers must support. With `isAnonymous`, the log entry does not name the requester. */
+/** With `isAnonymous`, the log entry does not name the requester. */
 export const slotVolumeOps = {
   /**
    * Records that these tasks have the volume on this node. A volume that the slot had left there is no longer retired. `isFound`
