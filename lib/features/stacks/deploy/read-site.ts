@@ -60,6 +60,8 @@ export async function readHosts(
       ran: [],
       ...survey,
       isCaller,
+      // The leader sends `awaited`, even an empty one, only for the stack's node.
+      isStackNode: survey?.awaited !== undefined,
       present: isCaller ? [...new Set([...present, ...seen])] : present,
     }
   })

@@ -18,13 +18,16 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackHostSurvey } from '../../../protocol/contract/stack-survey.js'
 
 /**
- * A node, with what it has of the stack's networks, paths and volumes. `awaited` is set only for the stack's own node, and lists
- * the project files that have not been seen there since the stack changed node.
+ * A node, with what it has of the stack's networks, paths and volumes. `awaited` lists the project files that have not been seen
+ * there since the stack changed node.
  */
 export type SurveyedHost = NodeAttributes &
   Pick<Node, 'state' | 'availability' | 'tasks'> &
   Required<Omit<StackHostSurvey, 'node' | 'awaited' | 'unenforced'>> &
-  Pick<StackHostSurvey, 'awaited' | 'unenforced'>
+  Pick<StackHostSurvey, 'awaited' | 'unenforced'> & {
+    /** The cluster has this node on record for the stack. */
+    readonly isStackNode?: boolean
+  }
 
 export interface ModeContext {
   readonly hosts: readonly SurveyedHost[]
@@ -37,7 +40,7 @@ export interface ModeContext {
 
 /** The node that the cluster has on record for the stack. Undefined below level 8, and if that node was removed. */
 export function recordedHostOf(hosts: readonly SurveyedHost[]): SurveyedHost | undefined {
-  return hosts.find(({ awaited }) => awaited !== undefined)
+  return hosts.find(({ isStackNode }) => isStackNode)
 }
 
 /** A move leaves the old node's name in the specs, where it stands for the stack's node. That is no change for a deploy to make. */

@@ -32,28 +32,28 @@ interface ServiceWithPaths {
   readonly paths: readonly StackPath[]
 }
 
-interface Context extends StackHost {
+interface RuleContext extends StackHost {
   readonly stack: Stack
-  readonly context: ModeContext
+  readonly cluster: ModeContext
 }
 
 interface Rule {
   readonly topic: ComposeDifference['topic']
   readonly appliesToProcesses?: true
   /** Applies Compose's default. Absent for a difference that remains even in Compose mode. */
-  translate?(member: ServiceWithPaths, context: Context): Partial<ServiceWithPaths>
+  translate?(member: ServiceWithPaths, context: RuleContext): Partial<ServiceWithPaths>
   /** What the difference affects. @param final The spec that the deploy writes. */
-  subjects(member: ServiceWithPaths, context: Context, final: ServiceSpec): readonly string[]
+  subjects(member: ServiceWithPaths, context: RuleContext, final: ServiceSpec): readonly string[]
   readonly difference: string
 }
 
 const rules: readonly Rule[] = [
   {
     topic: 'folders',
-    translate({ spec, paths }, { host, context }) {
+    translate({ spec, paths }, { host, cluster }) {
       // If the service runs on the deploying machine, its project paths are mounted directly instead of uploaded (`send: false`).
       // `followsStack` is true for a service that has no placement of its own, and so runs on the stack's node.
-      const isOnHost = host.isCaller && (followsStack(spec) || hostsFor(spec, context).every(({ name }) => name === host.name))
+      const isOnHost = host.isCaller && (followsStack(spec) || hostsFor(spec, cluster).every(({ name }) => name === host.name))
       // The paths of a stack that is given as text have `files`.
       return {
         paths: paths.map((each) => (isOnHost && each.target && each.files === undefined ? { send: false, ...each } : each)),
@@ -82,13 +82,13 @@ const rules: readonly Rule[] = [
     appliesToProcesses: true,
     translate: ({ spec }, { host }) =>
       followsStack(spec) ? { spec: { ...spec, placement: { constraints: [nodeConstraint(host.name)] } } } : {},
-    subjects: ({ spec }, { stack, context }) => (hostsFor(spec, context).length > 1 ? [keyOf(spec, stack)] : []),
+    subjects: ({ spec }, { stack, cluster }) => (hostsFor(spec, cluster).length > 1 ? [keyOf(spec, stack)] : []),
     difference: 'containers may run on any node',
   },
   {
     topic: 'ports',
-    translate({ spec }, { context }) {
-      if (spec.ports === undefined || mayShareNode(spec, context)) return {}
+    translate({ spec }, { cluster }) {
+      if (spec.ports === undefined || mayShareNode(spec, cluster)) return {}
       const onHost = (port: Port): Port => (port.balance || port.proxyProtocol ? port : { mode: 'host', ...port })
       return { spec: { ...spec, ports: portsOf(spec).map(onHost) } }
     },
@@ -129,13 +129,13 @@ const rules: readonly Rule[] = [
   },
 ]
 
-export function inComposeMode(stack: Stack, context: ModeContext, stackHost: StackHost): Stack {
+export function inComposeMode(stack: Stack, cluster: ModeContext, stackHost: StackHost): Stack {
   const { host, dir } = stackHost
   const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }) }
   const members = membersOf(stack).map((input) =>
     rules
       .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))
-      .reduce((member, rule) => applied(rule, member, { ...stackHost, stack, context }), input),
+      .reduce((member, rule) => applied(rule, member, { ...stackHost, stack, cluster }), input),
   )
   // Label the services whose file has this very constraint, so that it is not taken for the generated one when the stack moves.
   const pinned = stack.services.filter(({ placement }) => placement?.constraints?.includes(nodeConstraint(host.name)))
@@ -148,16 +148,12 @@ export function inComposeMode(stack: Stack, context: ModeContext, stackHost: Sta
 }
 
 /** @param final The specs that the deploy writes. */
-export function differencesOf(
-  stack: Stack,
-  modeContext: ModeContext,
-  final: readonly ServiceSpec[],
-): readonly ComposeDifference[] {
+export function differencesOf(stack: Stack, cluster: ModeContext, final: readonly ServiceSpec[]): readonly ComposeDifference[] {
   // Compose would run the stack on the caller's machine.
   const context = {
     stack,
-    context: modeContext,
-    host: { name: '', isCaller: true, present: modeContext.hosts.flatMap(({ present }) => present) },
+    cluster,
+    host: { name: '', isCaller: true, present: cluster.hosts.flatMap(({ present }) => present) },
   }
   const members = membersOf(stack).filter(({ spec }) => runsInEngine(spec))
   return rules.flatMap((rule) => {
@@ -178,7 +174,7 @@ export function portsOf({ ports = [] }: ServiceSpec): readonly Port[] {
   return ports.flatMap((port) => (typeof port === 'object' ? port : parsePorts(port)))
 }
 
-function applied(rule: Rule, member: ServiceWithPaths, context: Context): ServiceWithPaths {
+function applied(rule: Rule, member: ServiceWithPaths, context: RuleContext): ServiceWithPaths {
   return { ...member, ...rule.translate?.(member, context) }
 }
 
@@ -196,23 +192,29 @@ function runsInEngine({ task }: ServiceSpec): boolean {
  * records its node, which keeps the engine from creating it twice. Any other path has no such protection, so it gets the setting
  * only if it is missing at its first use.
  */
-function shouldCreateSource(mount: BindMount, { spec, paths }: ServiceWithPaths, { stack, context, host }: Context): boolean {
+function shouldCreateSource(mount: BindMount, { spec, paths }: ServiceWithPaths, context: RuleContext): boolean {
   const { source, target, createSource } = mount
-  const isWritten = stack.services.flatMap(bindsOf).some((each) => each.source === source && !each.readOnly)
-  const isRelative = paths.some((each) => each.target === target)
   if (createSource === false || source.includes(':')) return false
+  const isWritten = context.stack.services.flatMap(bindsOf).some((each) => each.source === source && !each.readOnly)
+  const isRelative = paths.some((each) => each.target === target)
   if (isWritten && (createSource || isRelative)) return true
-  if (!writtenOf(spec, stack)?.shortMounts.includes(target)) return createSource === true
-  if (isSystemPath(source)) return false
-  const hasRun = ({ name }: ServiceSpec) => context.hosts.some(({ ran }) => ran.some(({ service }) => service === name))
-  const earlier = context.running.flatMap((each) =>
-    bindsOf(each).flatMap((other) => {
-      if (other.source !== source) return []
-      if (modeOfService(each) === 'compose') return other.createSource === true
-      return hasRun(each) ? false : []
-    }),
-  )
-  return earlier[0] ?? (isBound(source, context) || !host.present.includes(source))
+  // Only the short syntax implies that a missing folder is created.
+  const isShort = writtenOf(spec, context.stack)?.shortMounts.includes(target)
+  return isShort ? !isSystemPath(source) && isMissingAtFirstUse(source, context) : createSource === true
+}
+
+/**
+ * The first of the stack's services that has used the path decides: one in Compose mode keeps its setting, and one that has run
+ * in Swarm mode must have found the folder.
+ */
+function isMissingAtFirstUse(source: string, { cluster, host }: RuleContext): boolean {
+  for (const spec of cluster.running) {
+    const mount = bindsOf(spec).find((each) => each.source === source)
+    if (mount === undefined) continue
+    if (modeOfService(spec) === 'compose') return mount.createSource === true
+    if (cluster.hosts.some(({ ran }) => ran.some(({ service }) => service === spec.name))) return false
+  }
+  return isBound(source, cluster) || !host.present.includes(source)
 }
 
 /** Whether two tasks of the service may run on one node at once. They could not both bind the same host port. */
