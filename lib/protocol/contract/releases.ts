@@ -2,6 +2,12 @@
  * The public types of a stack's history, and the RPC declarations that record deploys in it and order concurrent ones. A release
  * is the whole stack as one deploy or rollback left it. See docs/guides/stack-files.md, and `define.ts` for the fields of a
  * declaration.
+ *
+ * A deploy makes these calls in order:
+ * 1. `releases.enter` takes its place among concurrent deploys, before it reads the files.
+ * 2. `releases.begin` opens a release, unless nothing has changed.
+ * 3. `releases.report` records each stage of that release, and its outcome.
+ * 4. `releases.leave` checks that no other deploy has written meanwhile, or records a success without changes.
  */
 
 import * as v from 'valibot'
