@@ -126,11 +126,11 @@ t.test('an entry that escapes its directory is rejected with an error that names
 
 t.test('a volume inside another is read and written as a part of it', async (t) => {
   const dir = t.testdir({ from: { a: '1', data: { hidden: '' } }, inner: { rows: '2' }, to: {}, toInner: { old: '' } })
-  // This map and `grafts` both say that the path `data` is really in another directory, as with a nested mount.
+  // This map and `nestedMounts` both say that the path `data` is really in another directory, as with a nested mount.
   const receiver = new MirrorReceiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
   await mirrorPass(
     new MirrorReceiver([`${dir}/copy`]),
-    sendChanges([`${dir}/from`], new RemoteIndex(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
+    sendChanges([`${dir}/from`], new RemoteIndex(), { nestedMounts: new Map([['0/data', `${dir}/inner`]]) }),
   )
   t.same(fs.readdirSync(`${dir}/copy/data`), ['rows'])
   await mirrorPass(receiver, sendChanges([`${dir}/copy`], await RemoteIndex.of(receiver.inventory())))

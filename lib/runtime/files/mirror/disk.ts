@@ -85,11 +85,11 @@ export class ReceiverDisk {
 
 /**
  * Measures the size of each root and the free space on its disk. The container's own `/` is on the engine's disk.
- * @param grafts The volumes that are mounted inside a root, by path.
+ * @param nestedMounts The volumes that are mounted inside a root, by path.
  */
-export function surveyDisk(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
+export function surveyDisk(roots: readonly string[], nestedMounts: ReadonlyMap<string, string>) {
   const places = roots.map((root) => (rootOrParent(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
-  for (const { entry, stats } of walkTrees(roots, grafts)) {
+  for (const { entry, stats } of walkTrees(roots, nestedMounts)) {
     const location = places[Number.parseInt(entry.path, 10)]
     if (location && entry.type !== 'hard-link') location.usedBytes += Number(stats.blocks) * 512
   }

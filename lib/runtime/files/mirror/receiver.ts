@@ -1,7 +1,7 @@
 /**
  * The receiving end of a volume transfer. It lists the files that it has (the inventory), then applies the sender's changes until
- * both are equal. An entry's path begins with the index of its root: a destination volume or host path. A graft is another volume
- * mounted inside a root.
+ * both are equal. An entry's path begins with the index of its root: a destination volume or host path. A nested mount is another
+ * volume mounted inside a root.
  *
  * The sender is not trusted: nothing is written outside the roots, or through a link.
  */
@@ -29,7 +29,7 @@ const digestsAtOnce = 1_024
 
 export class MirrorReceiver {
   readonly #roots: readonly string[]
-  readonly #grafts: NestedMounts
+  readonly #nestedMounts: NestedMounts
   readonly #disk: ReceiverDisk
   /** Paths that are real directories, as are all their parents. */
   readonly #directories = new Set<string>()
@@ -41,11 +41,11 @@ export class MirrorReceiver {
   /** The digest key of the last inventory. If a sender used another key, a second import has begun meanwhile. */
   #key: string | undefined
 
-  constructor(roots: readonly string[], grafts: NestedMounts = new Map()) {
+  constructor(roots: readonly string[], nestedMounts: NestedMounts = new Map()) {
     this.#roots = roots
-    // The innermost graft comes first.
-    this.#grafts = new Map([...grafts].sort(([a], [b]) => b.length - a.length))
-    this.#disk = new ReceiverDisk([...roots, ...grafts.values()])
+    // The innermost mount comes first.
+    this.#nestedMounts = new Map([...nestedMounts].sort(([a], [b]) => b.length - a.length))
+    this.#disk = new ReceiverDisk([...roots, ...nestedMounts.values()])
   }
 
   /** An earlier receiver may have died before its sync, so everything that is listed counts as unsynced. */
@@ -54,7 +54,7 @@ export class MirrorReceiver {
     this.#key = key.toString('hex')
     yield { type: 'key', key: this.#key }
     this.#storedBytes = 0
-    for (const { entry, usedBytes, blocks } of walkTrees(this.#roots, this.#grafts)) {
+    for (const { entry, usedBytes, blocks } of walkTrees(this.#roots, this.#nestedMounts)) {
       this.#markUnsynced(entry.path)
       this.#storedBytes += usedBytes
       yield { type: 'entry', entry }
@@ -189,7 +189,7 @@ export class MirrorReceiver {
     const real = this.#diskPath(path)
     if (lstatIn(real)?.isDirectory()) this.#directories.clear()
     removeTree(real)
-    for (const [at, graft] of this.#grafts) if (isAtOrBelow(at, path)) removeTree(graft)
+    for (const [at, mountDir] of this.#nestedMounts) if (isAtOrBelow(at, path)) removeTree(mountDir)
     this.#disk.forget(real)
     this.#disk.touched(dirname(real))
   }
@@ -221,7 +221,7 @@ export class MirrorReceiver {
     // Encoding would cut a character above 255 to one byte, which may be a slash.
     if (root === undefined || /[\0\u0100-\uffff]/.test(path) || names.some((name) => ['', '.', '..'].includes(name)))
       throw leadsOutside(path)
-    for (const [at, graft] of this.#grafts) if (isAtOrBelow(path, at)) return graft + path.slice(at.length)
+    for (const [at, mountDir] of this.#nestedMounts) if (isAtOrBelow(path, at)) return mountDir + path.slice(at.length)
     return [Buffer.from(root).toString('latin1'), ...names].join('/')
   }
 }

@@ -21,7 +21,7 @@ export interface MirrorSendOptions {
 
 interface Source {
   /** Other volumes that are mounted inside a root, by entry path. */
-  readonly grafts?: NestedMounts
+  readonly nestedMounts?: NestedMounts
   /** ACLs are not copied. This has a warning about that, and mode masks with which nobody gains access without them. */
   readonly attributes?: ExtendedAttributes
 }
@@ -46,14 +46,14 @@ export function* sendChanges(
   remote: RemoteIndex,
   options: MirrorSendOptions & Source = {},
 ): Generator<MirrorChange> {
-  const { isEarly, withExtents, grafts, attributes } = options
+  const { isEarly, withExtents, nestedMounts, attributes } = options
   if (!roots.every((root) => existsSync(root))) throw new PermanentMirrorError('the data is missing')
   let totalBytes = 0
   const obsolete = new Set(isEarly ? remote.paths() : [])
   const truncations: MirrorChange[] = []
   let seeksDatabase = options.isLive
   // A first walk finds the total size, and the receiver's files that must be removed or shortened.
-  for (const found of isEarly || withExtents ? walkTrees(roots, grafts) : []) {
+  for (const found of isEarly || withExtents ? walkTrees(roots, nestedMounts) : []) {
     const { entry, usedBytes } = found
     if (seeksDatabase && isOfDatabase(found)) {
       seeksDatabase = false
@@ -67,7 +67,7 @@ export function* sendChanges(
   const settledBeforeMs = Date.now() - ctimeResolutionMs
   const isCtimeReliable =
     isEarly &&
-    [...roots, ...(grafts?.values() ?? [])].every(
+    [...roots, ...(nestedMounts?.values() ?? [])].every(
       (root) => reliableCtimeSystems.has(statfsSync(root).type) && syncFileSystem(root),
     )
   let [doneBytes, reportAtMs] = [0, 0]
@@ -81,7 +81,7 @@ export function* sendChanges(
   yield* progress(0)
   for (const path of obsolete) yield remote.remove(path)
   yield* truncations
-  for (const found of walkTrees(roots, grafts)) {
+  for (const found of walkTrees(roots, nestedMounts)) {
     const { stats, usedBytes } = found
     const mask = attributes?.masks.get(found.entry.path)
     yield* progress(0)

@@ -25,8 +25,8 @@ const [socketPath = '', ...roots] = process.argv.slice(2)
 /** A checkout or a new file system brings these into a directory that has no data. */
 const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
 const end: MirrorChange = { type: 'end', totalBytes: 0, changedBytes: 0 }
-const grafts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
-const receiver = new MirrorReceiver(roots, grafts)
+const nestedMounts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
+const receiver = new MirrorReceiver(roots, nestedMounts)
 let attributes: ExtendedAttributes | undefined
 /** When this mover sends, its record of the receiver's files. */
 let remote = new RemoteIndex()
@@ -79,8 +79,8 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChang
   if (command.type === 'send') {
     // Tasks are stopped or paused during the last pass, so it skips the search for ACLs if the previous pass found none.
     if (command.isEarly || attributes === undefined || attributes.masks.size > 0)
-      attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...grafts])
-    return yield* sendChanges(roots, remote, { ...command, grafts, attributes })
+      attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...nestedMounts])
+    return yield* sendChanges(roots, remote, { ...command, nestedMounts, attributes })
   }
   if (command.type === 'learn') remote = await RemoteIndex.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(inspectRoot))) }
@@ -90,7 +90,8 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChang
       at: 0,
       bytes: Buffer.from(JSON.stringify(await Promise.all(roots.map((root) => peekAt(root, command.markers))))),
     }
-  if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(surveyDisk(roots, grafts))) }
+  if (command.type === 'survey')
+    yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(surveyDisk(roots, nestedMounts))) }
   if (command.type === 'seal') writeSeals(roots)
   if (command.type === 'check') checkSeals(roots)
   if (command.type === 'clear') {

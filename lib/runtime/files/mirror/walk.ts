@@ -34,7 +34,7 @@ export interface WalkedFile extends FileRead {
 }
 
 /**
- * Grafts: directories that replace a part of a tree, like a volume that is mounted inside another. Maps an entry path to the
+ * Directories that replace a part of a tree, like a volume that is mounted inside another. Maps an entry path to the
  * directory on disk.
  */
 export type NestedMounts = ReadonlyMap<string, string>
@@ -48,19 +48,20 @@ export function bytesOf(path: string): Buffer {
 }
 
 /** Parents first, names in order. Missing roots and sockets are left out. @throws {PermanentMirrorError} */
-export function* walkTrees(roots: readonly string[], grafts: NestedMounts = new Map()): Generator<WalkedFile> {
+export function* walkTrees(roots: readonly string[], nestedMounts: NestedMounts = new Map()): Generator<WalkedFile> {
   for (const [index, root] of roots.entries()) {
     const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
     if (stats?.isSymbolicLink())
       throw new PermanentMirrorError(
         'the path is a symbolic link, which skein does not follow; mount the target of the link instead',
       )
-    if (stats !== undefined) yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map(), grafts })
+    if (stats !== undefined)
+      yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map(), nestedMounts })
   }
 }
 
 interface Tree {
-  readonly grafts: NestedMounts
+  readonly nestedMounts: NestedMounts
   readonly device: bigint
   /** The first path of each inode that has several. */
   readonly linked: Map<string, string>
@@ -84,12 +85,14 @@ function* visit(at: Buffer, path: string, tree: Tree): Generator<WalkedFile> {
   try {
     // Node has no openat(2). A name below the descriptor's path does the same.
     const opened = process.platform === 'linux' ? `/proc/self/fd/${fd}` : at.toString('latin1')
-    const grafted = [...tree.grafts.keys()].filter((each) => parentOf(each) === path).map((each) => each.slice(path.length + 1))
+    const mounted = [...tree.nestedMounts.keys()]
+      .filter((each) => parentOf(each) === path)
+      .map((each) => each.slice(path.length + 1))
     const own = unlessGone(() => readdirSync(bytesOf(opened), 'latin1')) ?? []
-    for (const name of own.concat(grafted.filter((each) => !own.includes(each))).sort()) {
-      const graft = tree.grafts.get(`${path}/${name}`)
-      const inner = graft === undefined ? tree : { ...tree, device: lstatSync(graft, { bigint: true }).dev }
-      yield* visit(bytesOf(graft ?? `${opened}/${name}`), `${path}/${name}`, inner)
+    for (const name of own.concat(mounted.filter((each) => !own.includes(each))).sort()) {
+      const mountDir = tree.nestedMounts.get(`${path}/${name}`)
+      const inner = mountDir === undefined ? tree : { ...tree, device: lstatSync(mountDir, { bigint: true }).dev }
+      yield* visit(bytesOf(mountDir ?? `${opened}/${name}`), `${path}/${name}`, inner)
     }
   } finally {
     closeSync(fd)

@@ -155,7 +155,7 @@ async function bodyOf(
   )
   // Volumes nested in a location are mounted separately, and passed as `GRAFTS`. A mount inside a volume would follow the
   // symlinks that tasks have made there.
-  const grafts = [...inner].map(([path, source]) => [path, targetOf(source)])
+  const nestedMounts = [...inner].map(([path, source]) => [path, targetOf(source)])
   const Mounts = [
     ...(await pathsOfNode()).map((path) => bind(path)),
     ...tools.flatMap((tool) =>
@@ -174,7 +174,7 @@ async function bodyOf(
   ]
   return {
     Cmd: [process.execPath, '/skein/program/skein-mover.js', '/skein/socket/s', ...roots.map((root) => root.replace(/\/$/, ''))],
-    Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16', `GRAFTS=${JSON.stringify(grafts)}`],
+    Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16', `GRAFTS=${JSON.stringify(nestedMounts)}`],
     StopSignal: 'SIGKILL',
     HostConfig: {
       Mounts,
