@@ -2,6 +2,12 @@
  * The public types of a stack's history, and the RPC declarations that record deploys in it and order concurrent ones. A release
  * is the whole stack as one deploy or rollback left it. See docs/guides/stack-files.md, and `define.ts` for the fields of a
  * declaration.
+ *
+ * A deploy makes these calls in order:
+ * 1. `releases.enter` takes its place among concurrent deploys, before it reads the files.
+ * 2. `releases.begin` opens a release, unless nothing has changed.
+ * 3. `releases.report` records each stage of that release, and its outcome.
+ * 4. `releases.leave` checks that no other deploy has written meanwhile, or records a success without changes.
  */
 
 import * as v from 'valibot'
@@ -97,16 +103,7 @@ const stack = shortText
 /** No deploy comes near this. It bounds what a caller can store with a release. */
 const scaledMax = 10_000
 
-/**
- * A method is a write unless `effect` says otherwise.
- * - `access`: who may call without an access key. 'operators' have a manager's credentials.
- * - `keyRole`: the least role that an access key needs.
- * - `level`: the feature level (cluster-wide API version) that introduced the method.
- * - `target`: the parameters that a retry with the same request id must repeat.
- * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
- * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
- * @internal
- */
+/** @internal */
 export const releaseMethods = {
   'stacks.history': defineMethod({
     params: v.strictObject({ stack }),

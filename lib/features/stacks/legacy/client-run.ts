@@ -1,21 +1,21 @@
 /**
- * Executes the steps of a release (one deploy of a stack) in the client, instead of on the leader. This is used if the managers
- * are too old to do so (below feature level 7), and for a deploy that changes nothing and so records no release. After a failure
- * it runs the planner's restoring steps, which restart services that were stopped for a replacement, and then rethrows the first
- * error.
+ * Executes the steps of a release (one deploy of a stack) in the client. Below the capability `submittedReleases`, the leader
+ * cannot do so. After a failure it runs the planner's restoring steps, which restart services that were stopped for a
+ * replacement, and then rethrows the first error.
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { endsProven, nextStep, type ReleaseIntent, withFailure } from '../../../model/stacks/release-run.js'
+import { restoringSteps } from '../../../model/stacks/restoring-steps.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import type { DeployRecord } from '../deploy/deploy-record.js'
+import type { PreparedDeploy } from '../deploy/prepare.js'
+import { type ReportedRun, RunReport } from '../deploy/run-report.js'
+import { sendFiles } from '../deploy/stack-files.js'
 import type { OpenRelease } from '../run/open-release.js'
 import { carryOutStep, failureOf } from '../run/steps.js'
 import { storedError } from '../run/stored-error.js'
-import type { DeployRecord } from './deploy-record.js'
-import type { PreparedDeploy } from './prepare.js'
-import { type ReportedRun, RunReport } from './run-report.js'
-import { sendFiles } from './stack-files.js'
 
 export async function runInClient(
   flow: Workflow<StackEvent>,
@@ -47,7 +47,7 @@ export async function runInClient(
       cause ??= error
       run = run.failure
         ? { ...run, results: [...run.results, { error: storedError(error) }] }
-        : withFailure(run, failure, planner.restoringSteps(run, failure))
+        : withFailure(run, failure, restoringSteps(planner, run, failure))
     }
   }
   report.catchUp(run)
