@@ -1,4 +1,4 @@
-/** `npm run bench:autoscale -- [--runs N] [--format json]`: how fast a service grows and wakes, and the hour of Azure's arrivals. */
+/** `npm run bench -- autoscale [--runs N] [--format json]`: how fast a service grows and wakes, and the hour of Azure's arrivals. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'

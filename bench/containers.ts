@@ -1,6 +1,6 @@
 /**
  * Containers on three engines in network namespaces, beside Docker Swarm on engines of the same kind.
- * Usage: npm run bench:containers -- [--only start|network|killed|cut] [--replicas N] [--runs N] [--format json]
+ * Usage: npm run bench -- containers [--only start|network|killed|cut] [--replicas N] [--runs N] [--format json]
  * The figure `network` is measured only on request, because Swarm's overlay network takes minutes.
  */
 import { createInterface } from 'node:readline'

@@ -2,7 +2,7 @@
  * Measures a manager with 250,000 keys written in random order: start time, insert cost, memory and disk. Also measures its
  * longest event-loop stall with 100,000 replicas.
  *
- *     npm run bench:growth -- [--format text|json]
+ *     npm run bench -- growth [--format text|json]
  */
 import { fork } from 'node:child_process'
 import { createHash } from 'node:crypto'

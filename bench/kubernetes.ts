@@ -1,5 +1,5 @@
 /**
- * `npm run bench:kubernetes -- [--runs N] [--format json]`: 20 replicas through the kubernetes driver, beside a Deployment of the
+ * `npm run bench -- kubernetes [--runs N] [--format json]`: 20 replicas through the kubernetes driver, beside a Deployment of the
  * same pod. It needs root and the programs of scripts/unpack-kubernetes.sh.
  */
 import { createPeer } from '../lib/index.js'

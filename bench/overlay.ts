@@ -1,7 +1,7 @@
 /**
  * Compares membership with HashiCorp's memberlist, in the simulator and with real processes.
  *
- *     npm run -s bench:overlay -- [--format text|json] [--only PARTS] [--sim] [--targets T3,T5] [--sizes 3,1000]
+ *     npm run -s bench -- overlay [--format text|json] [--only PARTS] [--sim] [--targets T3,T5] [--sizes 3,1000]
  *       [--seeds 2-4] [--members 100] [--kills 20] [--minutes 10]
  *
  * The default simulation takes a minute or two. `--sim` takes hours: 30 seeds per figure up to 1,000 members, and 4 at 10,000,
@@ -33,7 +33,7 @@ function parseOrExit(args: readonly string[]): Arguments {
     if (parsed.only.has('simulator') && cellsToRun(parsed).length === 0) throw new Error(noCells)
     return parsed
   } catch (error) {
-    process.stderr.write(`bench:overlay: ${(error as Error).message}\n`)
+    process.stderr.write(`bench overlay: ${(error as Error).message}\n`)
     process.exit(2)
   }
 }

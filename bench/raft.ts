@@ -1,7 +1,7 @@
 /**
  * skein/raft beside etcd: three processes each, real disks with fsync, one loader process, interleaved on this machine in this run.
  *
- *     npm run bench:raft -- [--format text|json] [--runs 5] [--seconds 10] [--kills 50] [--only PARTS] [--etcd PATH]
+ *     npm run bench -- raft [--format text|json] [--runs 5] [--seconds 10] [--kills 50] [--only PARTS] [--etcd PATH]
  */
 import { fork, spawnSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
@@ -102,7 +102,7 @@ function parseOrExit(args: readonly string[]): Arguments {
   try {
     return parse(args)
   } catch (error) {
-    process.stderr.write(`bench:raft: ${(error as Error).message}\n`)
+    process.stderr.write(`bench raft: ${(error as Error).message}\n`)
     process.exit(2)
   }
 }

@@ -1,4 +1,4 @@
-// npm run bench:reach -- [--only NAME,NAME] [--runs 3] [--requests 100000] [--rate PER_NODE_AND_SECOND] [--format json]
+// npm run bench -- reach [--only NAME,NAME] [--runs 3] [--requests 100000] [--rate PER_NODE_AND_SECOND] [--format json]
 
 import { parseArgs } from 'node:util'
 import { besideCaddy } from './reach/caddy.js'

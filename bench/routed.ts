@@ -1,5 +1,5 @@
 /**
- * `npm run bench:routed -- [--runs N] [--format json]`: one TCP stream between containers on two hosts, measured by iperf3. It
+ * `npm run bench -- routed [--runs N] [--format json]`: one TCP stream between containers on two hosts, measured by iperf3. It
  * compares a routed network with the same WireGuard set up by hand, and with the proxies of an ordinary network. Needs root.
  */
 import { execFileSync } from 'node:child_process'
@@ -13,7 +13,7 @@ const seconds = 4
 const { format, runs } = readArguments(process.argv.slice(2), 5)
 const blocker = labBlocker() ?? missingPrograms('iperf3')
 if (blocker !== undefined) {
-  console.error(`bench:routed: ${blocker}`)
+  console.error(`bench routed: ${blocker}`)
   process.exit(2)
 }
 await enterLab({ isMeasuring: true })

@@ -1,4 +1,4 @@
-/** `npm run bench:scheduler -- [--only start,tables,google,cost,update,loop] [--runs N] [--tasks N] [--setup-seconds N] [--format json]` */
+/** `npm run bench -- scheduler [--only start,tables,google,cost,update,loop] [--runs N] [--tasks N] [--setup-seconds N] [--format json]` */
 
 import { parseArgs } from 'node:util'
 import type { Client, ServiceSpec } from '../lib/index.js'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:tunnel -- [--runs N] [--format json]`: the tunnel's multiplexer beside node:http2, over the same TLS on loopback.
+ * `npm run bench -- tunnel [--runs N] [--format json]`: the tunnel's multiplexer beside node:http2, over the same TLS on loopback.
  * Both ends run in this process, so its processor time is the cost of both.
  */
 import { randomBytes } from 'node:crypto'

@@ -1,5 +1,5 @@
-// Makes the pictures of the README and of the lab's guide, in screenshots/. Needs a build and Chromium.
-// Usage: node scripts/screenshots.mjs [SCENE...]
+// Makes the pictures of the README and of the lab's guide, in screenshots/. Needs Chromium.
+// Usage: node scripts/build.mjs --if-stale --test-deps && node scripts/screenshots.mjs [SCENE...]
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { lessons } from '../dist/lib/lab/raft-lab/lessons.js'

@@ -1,4 +1,4 @@
-/** How long the writes of an app pause when the leader is lost. Unlike `bench:raft`, this runs whole peers. */
+/** How long the writes of an app pause when the leader is lost. Unlike bench/raft.ts, this runs whole peers. */
 import { setTimeout } from 'node:timers/promises'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
 import { EtcdCluster, etcdVersion } from '../raft/etcd-cluster.js'

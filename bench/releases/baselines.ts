@@ -1,5 +1,5 @@
 /**
- * The best earlier release for each row of `bench:releases`, by part. Comparing with the last release alone would let small losses
+ * The best earlier release for each row of bench/releases.ts, by part. Comparing with the last release alone would let small losses
  * add up. When a release beats a row's baseline, it becomes the baseline.
  */
 import type { EarlierRelease } from '../../test/support/earlier-releases.js'

@@ -1,4 +1,4 @@
-/** What `bench:releases` measures. Each part takes the folders of two builds, and uses only their public API. */
+/** What bench/releases.ts measures. Each part takes the folders of two builds, and uses only their public API. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { Agent, get } from 'node:http'

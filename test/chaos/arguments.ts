@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 import { type FaultName, faultNames } from './faults/index.js'
 
-export const usage = `usage: npm run chaos -- --minutes N [--history FILE] [--seed S] [--only FAULT]... [--format text|json]
+export const usage = `usage: npm run bench -- chaos --minutes N [--history FILE] [--seed S] [--only FAULT]... [--format text|json]
   --minutes N     minutes of fault periods and quiet periods, above 0 and at most 1440
   --history FILE  where every operation is kept, a line of JSON each; default dist/chaos-SEED.jsonl
   --seed S        a whole number from 0; the default is drawn and printed
@@ -15,7 +15,7 @@ export interface ChaosArguments {
   readonly only: readonly FaultName[]
 }
 
-/** The command line of `npm run chaos`, or what is wrong with it. */
+/** The command line of `npm run bench -- chaos`, or what is wrong with it. */
 export function readChaosArguments(args: readonly string[]): ChaosArguments | { readonly error: string } {
   const text = { type: 'string' } as const
   const options = { minutes: text, history: text, seed: text, format: text, only: { ...text, multiple: true } } as const

@@ -1,4 +1,4 @@
-// Checks one manager and its clients for memory leaks, in virtual time. Each call of `churn` is one part of the `bench:soak`
+// Checks one manager and its clients for memory leaks, in virtual time. Each call of `churn` is one part of the `soak`
 // workload, without routes. It uses thousands of keys, locks, jobs and configs, and hundreds of clients, stacks and namespaces,
 // all under new names and only briefly. What stays in memory is either a bounded history, such as the event log, or a leak.
 //

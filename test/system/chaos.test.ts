@@ -26,7 +26,7 @@ t.test(
   { timeout: 280_000 },
   async (t) => {
     const historyFile = `${t.testdir()}/history.jsonl`
-    // Each run uses a new seed. A failure prints the seed, and `npm run chaos -- --seed` repeats the faults.
+    // Each run uses a new seed. A failure prints the seed, and `npm run bench -- chaos --seed` repeats the faults.
     const seed = process.pid
     const messages: string[] = []
     report = await runChaos({ seed, durationMs, historyFile, print: (message) => messages.push(message) })

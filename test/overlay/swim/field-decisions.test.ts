@@ -1,6 +1,6 @@
 /**
  * Replays other projects' false and missed failure detections against the SWIM failure detector. Issue numbers refer to their
- * trackers, and T9 and T10 to the targets of `npm run bench:overlay`. A member is `degraded` while its host accepts connections
+ * trackers, and T9 and T10 to the targets of bench/overlay.ts. A member is `degraded` while its host accepts connections
  * but its process does not respond. Its `lanes` are `both` (UDP and TCP links) or `stream` (links only).
  *
  * `OverlaySim` simulates a group in virtual time. After `kill` a member's port refuses connections, and after `powerOff` nothing

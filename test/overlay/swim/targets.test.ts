@@ -1,6 +1,6 @@
 /**
  * Checks the SWIM failure detector against its numbered speed and cost targets (T1 to T17), with a few seeds and small simulated
- * groups. `npm run bench:overlay -- --sim` runs the long form.
+ * groups. `npm run bench -- overlay --sim` runs the long form.
  *
  * `detectDeath` crashes a process or powers off a machine, and measures how long the first member, the leader and all members
  * take to notice. `measureSteadyState` measures traffic and false detections while no member dies.
