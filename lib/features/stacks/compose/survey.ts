@@ -39,9 +39,6 @@ export interface StackSurvey {
 const keysOfPath: Readonly<Record<string, readonly string[]>> = {
   restart: ['deploy.restart_policy', 'restart'],
   mode: ['deploy.mode'],
-  'placement.strategy': ['deploy.placement.x-skein-strategy'],
-  'placement.rebalance': ['deploy.placement.x-skein-rebalance'],
-  'update.onFailure': ['deploy.update_config.failure_action'],
   'task.image': ['image', 'build'],
   'task.resources.limit.pids': ['deploy.resources.limits.pids', 'pids_limit'],
   'task.resources.reserve.generic': ['gpus', 'deploy.resources.reservations'],

@@ -12,18 +12,15 @@ import { type Diagnostics, recordError } from '../diagnostics.js'
 import type { YamlField } from '../fields.js'
 import { fieldAt } from '../readers.js'
 import { entryOf } from '../source/source.js'
+import { deployPaths } from './deploy-section.js'
 import { plainTaskPaths } from './task-keys.js'
 
 const nameCharsMax = 63
 
 /** Maps a prefix of a spec path to the stack file key that it came from. */
 const keyOfSpecPath: readonly (readonly [string, string])[] = [
-  ['task.resources.reserve.cpus', 'deploy.resources.reservations.cpus'],
-  ['task.resources.reserve.memoryBytes', 'deploy.resources.reservations.memory'],
+  // Several keys reserve generic resources, so their parent is named.
   ['task.resources.reserve.generic', 'deploy.resources.reservations'],
-  ['task.resources.limit.cpus', 'deploy.resources.limits.cpus'],
-  ['task.resources.limit.memoryBytes', 'deploy.resources.limits.memory'],
-  ['task.resources.limit.pids', 'deploy.resources.limits.pids'],
   ['task.image', 'image'],
   ['task.mounts', 'volumes'],
   ['task.health.command', 'healthcheck.test'],
@@ -49,43 +46,18 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.secrets', 'secrets'],
   ['task.configs', 'configs'],
   ['task.networks', 'networks'],
-  ['endpointMode', 'deploy.endpoint_mode'],
+  ...deployPaths,
   ...plainTaskPaths,
   ['task.files', 'x-skein-files'],
   ['task.workingDir', 'working_dir'],
-  ['mode.replicas', 'deploy.replicas'],
-  ['mode.job.completions', 'deploy.replicas'],
-  ['mode.job.parallel', 'deploy.x-skein-parallel'],
-  ['mode.schedule', 'deploy.x-skein-schedule'],
   ['ports', 'ports'],
   ['routes', 'x-skein-routes'],
-  ['priority', 'deploy.x-skein-priority'],
   ['drainMs', 'x-skein-drain'],
-  ['update.progressDeadlineMs', 'deploy.update_config.x-skein-progress-deadline'],
-  ['update.skipPortCheck', 'deploy.update_config.x-skein-skip-port-check'],
-  ['update.canary.maxErrorRate', 'deploy.update_config.x-skein-canary.max_error_rate'],
-  ['update.canary', 'deploy.update_config.x-skein-canary'],
-  ['update', 'deploy.update_config'],
-  ['rollback.skipPortCheck', 'deploy.rollback_config.x-skein-skip-port-check'],
-  ['rollback.progressDeadlineMs', 'deploy.rollback_config.x-skein-progress-deadline'],
-  ['rollback', 'deploy.rollback_config'],
-  ['availability.minRunning', 'deploy.x-skein-min-running'],
-  ['availability', 'deploy.x-skein-min-running'],
   ['dependsOn', 'depends_on'],
   ['preDeploy', 'x-skein-pre-deploy'],
   ['backupModes', 'x-skein-backup.volumes'],
   ['backup', 'x-skein-backup'],
   ['autoscale', 'x-skein-autoscale'],
-  ['labels', 'deploy.labels'],
-  ['placement.constraints', 'deploy.placement.constraints'],
-  ['placement.maxPerNode', 'deploy.placement.max_replicas_per_node'],
-  ['placement.with', 'deploy.placement.x-skein-with'],
-  ['placement.apartFrom', 'deploy.placement.x-skein-apart-from'],
-  ['placement.spread', 'deploy.placement.preferences'],
-  ['restart.attemptsMax', 'deploy.restart_policy.max_attempts'],
-  ['restart.delayMs', 'deploy.restart_policy.delay'],
-  ['restart.when', 'deploy.restart_policy.condition'],
-  ['restart.windowMs', 'deploy.restart_policy.window'],
 ]
 
 /**

@@ -1,10 +1,12 @@
 /**
  * Reads `deploy:` of a Compose service, including skein's `x-skein-` keys. Errors and warnings are recorded in `diagnostics`. A
  * service runs as a container (`runsContainer`) or as a plain process, and a few keys differ between the two.
+ * A new key needs one row in one of the tables below; `key-table.ts` explains the columns.
  */
 
 import type { Placement, RestartPolicy, ServiceSpec } from '../../../../model/spec/service.js'
 import type { CanaryPolicy } from '../../../../model/tasks/canary.js'
+import type { UpdatePolicy } from '../../../../model/tasks/rollout-policy.js'
 import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
 import {
   readCount,
@@ -17,54 +19,94 @@ import {
   reportUnexpected,
   type YamlField,
 } from '../fields.js'
-import {
-  choiceOf,
-  type FieldReader,
-  fieldAt,
-  listOf,
-  mapOf,
-  omitUndefined,
-  oneOrListOf,
-  readInteger,
-  readLabels,
-} from '../readers.js'
+import { fieldsFrom, groupOf, type KeyTable, objectOf, pathsOf } from '../key-table.js'
+import { choiceOf, fieldAt, listOf, mapOf, omitUndefined, oneOrListOf, readInteger, readLabels, unlessEmpty } from '../readers.js'
 import { readAutoscale } from './autoscale.js'
 import { readDeviceRequests, readGenericResources } from './generic.js'
 
 export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
 
-export function deployReader(driver: { readonly runsContainer: boolean }) {
-  const amounts = { cpus: readCpus, memory: readMemory }
-  const pids: FieldReader<number> = driver.runsContainer
-    ? readInteger
-    : (field, diagnostics) => reportNoEffect(field, 'it applies to containers only', diagnostics)
-  return mapOf({
-    mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
-    replicas: readCount,
-    labels: readLabels,
-    endpoint_mode: readEndpointMode,
-    restart_policy: (field, diagnostics) =>
-      readRestart(field, driver.runsContainer ? readComposeCondition : readCondition, diagnostics),
-    placement: (field, diagnostics) => {
-      const placement = readPlacement(field, diagnostics)
-      return driver.runsContainer ? withNodeLabels(placement, field, diagnostics) : placement
-    },
-    resources: mapOf({
-      limits: mapOf({ ...amounts, pids }),
-      reservations: mapOf({ ...amounts, generic_resources: readGenericResources, devices: readDeviceRequests }),
-    }),
-    update_config: policyReader(choiceOf('rollback', 'pause', 'continue'), readCanary),
-    rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, diagnostics) =>
-      reportNoEffect(field, 'a rollback has no canary', diagnostics),
-    ),
-    'x-skein-autoscale': readAutoscale,
-    'x-skein-deadline': readDuration,
-    'x-skein-min-running': readCount,
-    'x-skein-parallel': readCount,
-    'x-skein-priority': readInteger,
-    'x-skein-schedule': readSchedule,
-    'x-skein-skip-on-rollback': readFlag,
-  })
+const noEffect = (reason: string) => (field: YamlField, diagnostics: Diagnostics) => reportNoEffect(field, reason, diagnostics)
+
+const placementKeys = {
+  constraints: { field: 'constraints', read: readTexts },
+  preferences: { field: 'spread', read: listOf(readPreference, 'a list of `spread: node.labels.NAME`') },
+  max_replicas_per_node: { field: 'maxPerNode', read: readCount },
+  'x-skein-strategy': { field: 'strategy', read: choiceOf('spread', 'binpack') },
+  'x-skein-rebalance': { field: 'rebalance', read: (field, diagnostics) => readFlag(field, diagnostics) || undefined },
+  'x-skein-with': { field: 'with', read: oneOrListOf(readText) },
+  'x-skein-apart-from': { field: 'apartFrom', read: oneOrListOf(readText) },
+} as const satisfies KeyTable<Placement>
+
+const readCondition = choiceOf('any', 'on-failure', 'none')
+
+const restartKeys = (runsContainer: boolean) =>
+  ({
+    condition: { field: 'when', read: runsContainer ? readComposeCondition : readCondition },
+    delay: { field: 'delayMs', read: readDuration },
+    max_attempts: { field: 'attemptsMax', read: readCount },
+    window: { field: 'windowMs', read: readDuration },
+  }) as const satisfies KeyTable<RestartPolicy>
+
+const updateKeys = {
+  parallelism: { field: 'parallelism', read: readCount },
+  delay: { field: 'delayMs', read: readDuration },
+  order: { field: 'order', read: choiceOf('start-first', 'stop-first') },
+  failure_action: { field: 'onFailure', read: choiceOf('rollback', 'pause', 'continue') },
+  monitor: { field: 'monitorMs', read: readDuration },
+  max_failure_ratio: { field: 'maxFailureRatio', read: readRatio },
+  'x-skein-progress-deadline': { field: 'progressDeadlineMs', read: readDuration },
+  'x-skein-skip-port-check': { field: 'skipPortCheck', read: readFlag },
+  'x-skein-canary': { field: 'canary', read: readCanary },
+} as const satisfies KeyTable<UpdatePolicy>
+
+/** The cluster rejects the fields that only an update has. */
+const rollbackKeys = {
+  ...updateKeys,
+  failure_action: { field: 'onFailure', read: readRollbackAction },
+  'x-skein-canary': { read: noEffect('a rollback has no canary') },
+} as const satisfies KeyTable<UpdatePolicy>
+
+const amountKeys = { cpus: { feeds: ['cpus'], read: readCpus }, memory: { feeds: ['memoryBytes'], read: readMemory } }
+
+function resourceKeys(runsContainer: boolean) {
+  const pids = { feeds: ['pids'], read: runsContainer ? readInteger : noEffect('it applies to containers only') }
+  const countable = { generic_resources: { read: readGenericResources }, devices: { read: readDeviceRequests } }
+  return {
+    limits: { feeds: ['limit'], ...groupOf({ ...amountKeys, pids }) },
+    reservations: { feeds: ['reserve'], ...groupOf({ ...amountKeys, ...countable }) },
+  }
+}
+
+const deployKeys = (runsContainer: boolean) =>
+  ({
+    mode: { read: choiceOf('replicated', 'global', 'replicated-job', 'global-job') },
+    replicas: { feeds: ['mode.replicas', 'mode.job.completions'], read: readCount },
+    labels: { feeds: ['labels'], read: readLabels },
+    endpoint_mode: { field: 'endpointMode', read: readEndpointMode },
+    restart_policy: { feeds: ['restart'], ...objectOf(restartKeys(runsContainer)) },
+    placement: { feeds: ['placement'], ...objectOf(placementKeys), ...(runsContainer && { read: readContainerPlacement }) },
+    resources: { feeds: ['task.resources'], ...groupOf(resourceKeys(runsContainer)) },
+    update_config: { field: 'update', ...objectOf(updateKeys) },
+    rollback_config: { field: 'rollback', ...objectOf(rollbackKeys) },
+    'x-skein-autoscale': { read: readAutoscale },
+    'x-skein-deadline': { read: readDuration },
+    'x-skein-min-running': { feeds: ['availability.minRunning', 'availability'], read: readCount },
+    'x-skein-parallel': { feeds: ['mode.job.parallel'], read: readCount },
+    'x-skein-priority': { field: 'priority', read: readInteger },
+    'x-skein-schedule': { feeds: ['mode.schedule'], read: readSchedule },
+    'x-skein-skip-on-rollback': { read: readFlag },
+  }) as const satisfies KeyTable<ServiceSpec>
+
+/** Each field's path in a spec, and its key. Neither depends on the driver. */
+export const deployPaths = pathsOf(deployKeys(false), '', 'deploy.')
+
+export const deployReader = (driver: { readonly runsContainer: boolean }) => groupOf(deployKeys(driver.runsContainer)).read
+
+/** The fields of the spec that come from one key each. An empty policy stays out of the spec. */
+export function plainDeployFields(deploy: DeployValues) {
+  const { update, rollback, ...fields } = fieldsFrom(deployKeys(false), deploy)
+  return { ...fields, update: unlessEmpty(update), rollback: unlessEmpty(rollback) }
 }
 
 /** `vip` is the default, so it adds nothing to the spec. */
@@ -96,53 +138,20 @@ export function modeOf(deploy: DeployValues, field: YamlField, diagnostics: Diag
   return { job, ...omitUndefined({ schedule, deadlineMs, skipOnRollback: deploy['x-skein-skip-on-rollback'] }) }
 }
 
-const readCondition = choiceOf('any', 'on-failure', 'none')
-
 /** Compose also accepts the values of `restart` as a condition. */
-const readComposeCondition: typeof readCondition = (field, diagnostics) => {
+function readComposeCondition(field: YamlField, diagnostics: Diagnostics): RestartPolicy['when'] {
   const text = field.source.kind === 'scalar' ? field.source.text : ''
   if (text === 'always' || text === 'unless-stopped') return 'any'
   return text === 'no' ? 'none' : readCondition(field, diagnostics)
 }
 
-function readRestart(field: YamlField, condition: typeof readCondition, diagnostics: Diagnostics): RestartPolicy {
-  const declared = mapOf({
-    condition,
-    delay: readDuration,
-    max_attempts: readCount,
-    window: readDuration,
-  })(field, diagnostics)
-  return omitUndefined({
-    when: declared.condition,
-    delayMs: declared.delay,
-    attemptsMax: declared.max_attempts,
-    windowMs: declared.window,
-  })
-}
-
-function readPlacement(field: YamlField, diagnostics: Diagnostics): Placement {
-  const declared = mapOf({
-    constraints: readTexts,
-    preferences: listOf((item) => mapOf({ spread: readText })(item, diagnostics).spread, 'a list of `spread: node.labels.NAME`'),
-    max_replicas_per_node: readCount,
-    'x-skein-strategy': choiceOf('spread', 'binpack'),
-    'x-skein-rebalance': readFlag,
-    'x-skein-with': oneOrListOf(readText),
-    'x-skein-apart-from': oneOrListOf(readText),
-  })(field, diagnostics)
-  return omitUndefined({
-    constraints: declared.constraints,
-    spread: declared.preferences,
-    maxPerNode: declared.max_replicas_per_node,
-    strategy: declared['x-skein-strategy'],
-    rebalance: declared['x-skein-rebalance'] || undefined,
-    with: declared['x-skein-with'],
-    apartFrom: declared['x-skein-apart-from'],
-  })
+function readPreference(field: YamlField, diagnostics: Diagnostics): string | undefined {
+  return mapOf({ spread: readText })(field, diagnostics).spread
 }
 
 /** Nodes do not report the labels of their engines, so a node label of the same name takes their place. */
-function withNodeLabels(placement: Placement, field: YamlField, diagnostics: Diagnostics): Placement {
+function readContainerPlacement(field: YamlField, diagnostics: Diagnostics): Placement {
+  const placement = objectOf(placementKeys).read(field, diagnostics)
   const mapped = (text: string): string => {
     const replaced = text.replace(/^\s*engine\.labels\./, 'node.labels.')
     if (replaced !== text) warnAt(field, `\`${text}\` is read as \`${replaced}\`; give the nodes that label`, diagnostics)
@@ -151,34 +160,6 @@ function withNodeLabels(placement: Placement, field: YamlField, diagnostics: Dia
   return {
     ...placement,
     ...omitUndefined({ constraints: placement.constraints?.map(mapped), spread: placement.spread?.map(mapped) }),
-  }
-}
-
-function policyReader<Action extends string, Canary>(readAction: FieldReader<Action>, readOwnCanary: FieldReader<Canary>) {
-  const readKeys = mapOf({
-    parallelism: readCount,
-    delay: readDuration,
-    order: choiceOf('start-first', 'stop-first'),
-    failure_action: readAction,
-    monitor: readDuration,
-    max_failure_ratio: readRatio,
-    'x-skein-progress-deadline': readDuration,
-    'x-skein-skip-port-check': readFlag,
-    'x-skein-canary': readOwnCanary,
-  })
-  return (field: YamlField, diagnostics: Diagnostics) => {
-    const declared = readKeys(field, diagnostics)
-    return omitUndefined({
-      parallelism: declared.parallelism,
-      delayMs: declared.delay,
-      order: declared.order,
-      onFailure: declared.failure_action,
-      monitorMs: declared.monitor,
-      maxFailureRatio: declared.max_failure_ratio,
-      progressDeadlineMs: declared['x-skein-progress-deadline'],
-      skipPortCheck: declared['x-skein-skip-port-check'],
-      canary: declared['x-skein-canary'],
-    })
   }
 }
 

@@ -19,7 +19,7 @@ import type { Middlewares } from '../traefik/traefik-middlewares.js'
 import { mountBackupsOf } from './backup.js'
 import { readCommand } from './command.js'
 import { containerSettings } from './container.js'
-import { modeOf } from './deploy-section.js'
+import { modeOf, plainDeployFields } from './deploy-section.js'
 import type { FileContext } from './file-context.js'
 import { genericOf } from './generic.js'
 import { defaultNetworkOf } from './networks.js'
@@ -61,6 +61,7 @@ export function specOf(
   const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
   const implied = omitUndefined({ mode: isJob ? 'replicated-job' : undefined, replicas: declared.scale })
   const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), diagnostics)
+  const { endpointMode, ...plainFields } = plainDeployFields(deploy)
   const minRunning = deploy['x-skein-min-running']
   const autoscale = deploy['x-skein-autoscale'] ?? declared['x-skein-autoscale']
   const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
@@ -89,11 +90,9 @@ export function specOf(
       restart: restartOf(service, diagnostics) ?? (service.isAwaited && !mode?.job ? noRestart(service, diagnostics) : undefined),
       ports: portsOf(service, task, diagnostics),
       routes: unlessEmpty(declared['x-skein-routes'] ?? traefikRoutes(service, middlewares, diagnostics)),
-      endpointMode: deploy.endpoint_mode,
+      endpointMode,
       drainMs: declared['x-skein-drain'],
-      priority: deploy['x-skein-priority'],
-      update: unlessEmpty(deploy.update_config),
-      rollback: unlessEmpty(deploy.rollback_config),
+      ...plainFields,
       availability: minRunning === undefined ? undefined : { minRunning },
       dependsOn: unlessEmpty(service.dependsOn),
       preDeploy: declared['x-skein-pre-deploy'],

@@ -6,32 +6,24 @@
 import type { TaskTemplate } from '../../../../model/spec/service.js'
 import type { Diagnostics } from '../diagnostics.js'
 import { readDuration, readText, type YamlField } from '../fields.js'
-import type { FieldReader } from '../readers.js'
+import { fieldsFrom, type KeyTable, pathsOf, readersOf } from '../key-table.js'
+import type { FieldValues } from '../readers.js'
 import { readReady } from './health.js'
-
-type Row = {
-  [Name in keyof TaskTemplate]-?: { readonly field: Name; readonly read: FieldReader<NonNullable<TaskTemplate[Name]>> }
-}[keyof TaskTemplate]
 
 const rows = {
   stop_signal: { field: 'stopSignal', read: readSignal },
   stop_grace_period: { field: 'stopGraceMs', read: readDuration },
   'x-skein-self-fence-after': { field: 'selfFenceAfterMs', read: readDuration },
   'x-skein-ready': { field: 'ready', read: readReady },
-} as const satisfies Record<string, Row>
+} as const satisfies KeyTable<TaskTemplate>
 
-type Key = keyof typeof rows
-const entries = Object.entries(rows) as [Key, Row][]
-
-export const plainTaskReaders = Object.fromEntries(entries.map(([key, { read }]) => [key, read])) as {
-  [Each in Key]: (typeof rows)[Each]['read']
-}
+export const plainTaskReaders = readersOf(rows)
 
 /** Each field's path in a spec, and its key. */
-export const plainTaskPaths = entries.map(([key, { field }]) => [`task.${field}`, key] as const)
+export const plainTaskPaths = pathsOf(rows, 'task.', '')
 
-export function plainTaskFields(declared: { readonly [Each in Key]?: unknown }): Partial<TaskTemplate> {
-  return Object.fromEntries(entries.map(([key, { field }]) => [field, declared[key]]))
+export function plainTaskFields(declared: FieldValues<typeof plainTaskReaders>): Partial<TaskTemplate> {
+  return fieldsFrom(rows, declared)
 }
 
 /** `TERM` is SIGTERM, as for Docker. */
