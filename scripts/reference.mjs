@@ -6,6 +6,7 @@ import { join, posix } from 'node:path'
 import { apiPages } from './reference/api-pages.mjs'
 import { mainCalls } from './reference/areas.mjs'
 import { catalogue } from './reference/catalogue.mjs'
+import { composeKeysPage } from './reference/compose-keys-page.mjs'
 import { errorsPage } from './reference/errors-page.mjs'
 import { exampleProblems } from './reference/examples.mjs'
 import { fatesPage } from './reference/fates-page.mjs'
@@ -25,6 +26,7 @@ const pages = new Map([
   ['spec.md', specPage(program, items, complain)],
   ['errors.md', errorsPage(items, complain)],
   ['data-fates.md', fatesPage(complain)],
+  ['compose-keys.md', composeKeysPage(complain)],
   ['../guides/upgrade.md', upgradePage(complain)],
 ])
 

@@ -21,7 +21,12 @@ export function definitionsOf(
   return entry.value.entries.map(({ key: name, line, value }) => ({ key: name, path: pathTo(key, name), line, source: value }))
 }
 
-/** The keys that every definition has. `external: {name: NAME}` is the older syntax for both. */
+/**
+ * The keys that every definition has. `external: {name: NAME}` is the older syntax for both.
+ *
+ * @composeKeys networks.external volumes.external secrets.external configs.external
+ * - `name`: This is the older way to give the name of an external object.
+ */
 export const identityKeys = {
   name: readText,
   external: (field: YamlField, diagnostics: Diagnostics) =>

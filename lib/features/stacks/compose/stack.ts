@@ -156,6 +156,14 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
     volumes: readStackVolumes(source, stack, diagnostics),
   }
   const readAlready = (): void => undefined
+  /**
+   * @composeKeys
+   * - `version`: The version is accepted, but not used.
+   * - `name`, `include`, `services`, `networks`, `volumes`, `secrets`, `configs`: These are the parts of a [stack
+   *   file](docs/guides/stack-files.md).
+   * - `x-skein-mode`: The value `compose` or `swarm` chooses [which defaults](docs/guides/from-swarm-or-compose.md#compose-mode)
+   *   apply.
+   */
   readMap(
     { path: '', line: 1, source },
     {

@@ -16,10 +16,29 @@ const numberOf =
 const readAmount = numberOf(/^\d{1,15}(?:\.\d{1,9})?$/, 'a number, as 20')
 const readPercent = numberOf(/^\d{1,9}(?:\.\d{1,9})?%?$/, 'a percentage of the reservation, as 70')
 
+/**
+ * @composeKeys services.x-skein-autoscale.metric services.deploy.x-skein-autoscale.metric
+ * - `name`, `target`: These give the name of the gauge, and the value that one replica should report.
+ * - `path`, `port`: These say where the task serves its metrics.
+ */
 const readMetricKeys = mapOf({ name: readText, target: readAmount, path: readText, port: readScalar })
 
+/**
+ * @composeKeys services.x-skein-autoscale.queue services.deploy.x-skein-autoscale.queue
+ * - `name`, `target`: These give the name of the queue, and the number of waiting and active jobs for each replica.
+ */
 const readQueueKeys = mapOf({ name: readText, target: readAmount })
 
+/**
+ * @composeKeys services.x-skein-autoscale services.deploy.x-skein-autoscale
+ * - `min`, `max`: These limit the number of replicas. With `min: 0`, an idle service sleeps.
+ * - `cpu`, `memory`: These set the target usage, in percent of the reservation.
+ * - `requests_per_second`, `rps`: This sets the target rate of requests for each replica. `rps` is short for
+ *   `requests_per_second`.
+ * - `metric`, `queue`: The service scales on a Prometheus gauge that its tasks report, or on the jobs of a queue.
+ * - `down_after`: The load must stay low for this long before the service shrinks or sleeps.
+ * - `wake_timeout`: A request to a sleeping service waits this long for a replica.
+ */
 const readKeys = mapOf({
   min: readCount,
   max: readCount,

@@ -22,8 +22,26 @@ export interface FileBackup {
   readonly timeoutMs?: number | undefined
 }
 
+/**
+ * @composeKeys services.x-skein-backup.volumes
+ * - `command`, `timeout`: The backup stores the output of this command, which may run for the given time.
+ * - `path`, `file`: The output is an archive that is restored into the subdirectory `path`, or one file that is restored as
+ *   `file`.
+ */
 const readCommandKeys = mapOf({ command: readScript, path: readText, file: readText, timeout: readDuration })
+
+/**
+ * @composeKeys services.x-skein-backup services.x-skein-snapshots
+ * - `cron`, `timezone`, `keep`: These give the schedule of the snapshots, its time zone, and the number to retain for each slot.
+ * - `before`, `timeout`: This command runs in the task before each snapshot, and may run for the given time.
+ */
 const snapshotKeys = { cron: readText, timezone: readText, keep: readCount, before: readScript, timeout: readDuration }
+
+/**
+ * @composeKeys services.x-skein-backup
+ * - `volumes`: This gives each volume a [backup mode](docs/guides/backup-modes.md): `pause`, `live`, `skip`, or a map with a
+ *   command.
+ */
 const readKeys = mapOf({ ...snapshotKeys, volumes: recordOf(readMode) })
 
 /** A cron expression, or a map. */

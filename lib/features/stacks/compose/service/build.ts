@@ -13,6 +13,12 @@ export function readBuild(
   { variables, lines }: FileContext,
   diagnostics: Diagnostics,
 ): BuildSettings | undefined {
+  /**
+   * @composeKeys services.build
+   * - `context`: The context must be a local directory. A URL is reported.
+   * - `dockerfile`, `dockerfile_inline`, `args`, `labels`, `target`, `network`, `no_cache`, `pull`: These options apply to the
+   *   build as they do in Compose.
+   */
   const readKeys = mapOf(
     {
       context: readScalar,

@@ -29,6 +29,41 @@ import { readMount, readTmpfs } from './volumes.js'
 
 export type ContainerValues = FieldValues<ReturnType<typeof containerKeys>>
 
+/**
+ * @composeKeys services
+ * - `image`, `platform`, `user`, `group_add`, `hostname`, `labels`, `label_file`, `init`, `tty`, `stdin_open`, `read_only`,
+ *   `cap_add`, `cap_drop`, `sysctls`, `ulimits`, `extra_hosts`, `dns`, `dns_search`, `dns_opt`, `shm_size`, `oom_score_adj`,
+ *   `logging`, `tmpfs`: These apply only to containers.
+ * - `security_opt`: The file in `seccomp=FILE` is read during the deploy. The key applies only to containers.
+ * - `devices`: The list may also contain CDI names. It applies only to containers.
+ * - `privileged`: A privileged container runs only on nodes whose operator allows it.
+ * - `build`: The image is built at each deploy. It is pushed to the registry that `image` names, or else to the built-in one.
+ *   With `--no-build`, or if the directory is missing, `image` is pulled instead.
+ * - `volumes`: Volumes apply only to containers. A relative path is resolved from the stack file, and [is
+ *   uploaded](docs/guides/files.md#mounts) if it exists. Otherwise it is created on the node. If the mount is writable, it [ties
+ *   the replica to its node](docs/guides/volumes.md#tasks-follow-their-data).
+ * - `container_name`, `links` (mapped): These become host names in the service's networks.
+ * - `expose` (mapped): No setting is needed, because all ports are open to the service's networks.
+ * - `restart` (mapped): For a container, this sets `deploy.restart_policy`, which takes precedence. With neither key, tasks
+ *   always restart, except in [Compose mode](docs/guides/from-swarm-or-compose.md#compose-mode).
+ * - `scale`, `cpus`, `mem_limit`, `mem_reservation`, `pids_limit` (mapped): For a container, these set the matching keys under
+ *   `deploy`, which take precedence.
+ * - `network_mode` (mapped): `host` and `none` are honoured, and `bridge` means the stack's network. `service:` and `container:`
+ *   are reported. The task then joins only the networks that `networks` lists, so that it cannot bypass a VPN by accident.
+ * - `pid`, `ipc` (mapped): The value `host` is honoured. Sharing a namespace with another service is reported.
+ * - `x-skein-send`: This decides whether the service's mounted paths [are uploaded](docs/guides/files.md#mounts).
+ * - `x-skein-reuse-container`: With `false`, each task in Compose mode gets [a new container](docs/reference/container-reuse.md).
+ *
+ * @composeKeys services.logging
+ * - `driver`, `options`: These choose the engine's logging driver, and its options.
+ *
+ * @composeKeys services.ulimits
+ * - `soft`, `hard`: These give the soft and the hard limit.
+ *
+ * @composeKeys services.devices
+ * - `source`, `target`, `permissions`: These give the device's path on the node, its path in the container, and the container's
+ *   access to it.
+ */
 export function containerKeys(context: FileContext) {
   const { lines, volumes, home, inlineFiles } = context
   return {

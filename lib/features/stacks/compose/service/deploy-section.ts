@@ -28,6 +28,18 @@ export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
 
 const noEffect = (reason: string) => (field: YamlField, diagnostics: Diagnostics) => reportNoEffect(field, reason, diagnostics)
 
+/**
+ * @composeKeys services.deploy.placement
+ * - `constraints`, `preferences`, `max_replicas_per_node`: These decide on which nodes tasks run. For containers,
+ *   `engine.labels.X` is read as `node.labels.X`.
+ * - `x-skein-strategy`: The [placement](docs/guides/placement.md) strategy is `spread` or `binpack`.
+ * - `x-skein-rebalance`: With `true`, running tasks are moved to even the service out, for example after a node has joined.
+ * - `x-skein-with`, `x-skein-apart-from`: Tasks run only on nodes that have a task of each listed service, or only on nodes that
+ *   have none.
+ *
+ * @composeKeys services.deploy.placement.preferences
+ * - `spread`: Tasks are spread evenly over the values of this label.
+ */
 const placementKeys = {
   constraints: { field: 'constraints', read: readTexts },
   preferences: { field: 'spread', read: listOf(readPreference, 'a list of `spread: node.labels.NAME`') },
@@ -40,6 +52,11 @@ const placementKeys = {
 
 const readCondition = choiceOf('any', 'on-failure', 'none')
 
+/**
+ * @composeKeys services.deploy.restart_policy
+ * - `condition`, `delay`, `max_attempts`, `window`: These say when a task is restarted, after what delay, and how often within a
+ *   period.
+ */
 const restartKeys = (runsContainer: boolean) =>
   ({
     condition: { field: 'when', read: runsContainer ? readComposeCondition : readCondition },
@@ -48,6 +65,17 @@ const restartKeys = (runsContainer: boolean) =>
     window: { field: 'windowMs', read: readDuration },
   }) as const satisfies KeyTable<RestartPolicy>
 
+/**
+ * @composeKeys services.deploy.update_config services.deploy.rollback_config
+ * - `parallelism`, `delay`, `order`, `failure_action`, `monitor`, `max_failure_ratio`: These define how tasks are replaced. An
+ *   omitted key has skein's default.
+ * - `x-skein-progress-deadline`: A new task has this long to become healthy.
+ *
+ * @composeKeys services.deploy.update_config
+ * - `x-skein-skip-port-check`: With `true`, a [rollout](docs/guides/rollouts.md#update-policy) accepts a version that does not
+ *   listen on its routed port.
+ * - `x-skein-canary`: The new version first runs as a [canary](docs/guides/canaries.md).
+ */
 const updateKeys = {
   parallelism: { field: 'parallelism', read: readCount },
   delay: { field: 'delayMs', read: readDuration },
@@ -60,7 +88,13 @@ const updateKeys = {
   'x-skein-canary': { field: 'canary', read: readCanary },
 } as const satisfies KeyTable<UpdatePolicy>
 
-/** The cluster rejects the fields that only an update has. */
+/**
+ * The cluster rejects the fields that only an update has.
+ *
+ * @composeKeys services.deploy.rollback_config
+ * - `x-skein-skip-port-check`: Only `update_config` may have this key. Here it fails the deploy.
+ * - `x-skein-canary` (reported): A rollback has no canary.
+ */
 const rollbackKeys = {
   ...updateKeys,
   failure_action: { field: 'onFailure', read: readRollbackAction },
@@ -69,6 +103,19 @@ const rollbackKeys = {
 
 const amountKeys = { cpus: { feeds: ['cpus'], read: readCpus }, memory: { feeds: ['memoryBytes'], read: readMemory } }
 
+/**
+ * @composeKeys services.deploy.resources
+ * - `limits`, `reservations`: These hold the most that a task may use, and what is set aside for it on its node.
+ *
+ * @composeKeys services.deploy.resources.limits
+ * - `cpus`, `memory`, `pids`: Limits are enforced only for containers.
+ *
+ * @composeKeys services.deploy.resources.reservations
+ * - `cpus`, `memory`: A task is placed only on a node that has this much capacity left.
+ * - `generic_resources`: This reserves countable resources. Their kinds are converted to lower case.
+ * - `devices` (mapped): A request for GPUs reserves the generic resource `gpu`, and only the number of its `device_ids` is used.
+ *   Other devices are reported.
+ */
 function resourceKeys(runsContainer: boolean) {
   const pids = { feeds: ['pids'], read: runsContainer ? readInteger : noEffect('it applies to containers only') }
   const countable = { generic_resources: { read: readGenericResources }, devices: { read: readDeviceRequests } }
@@ -78,6 +125,22 @@ function resourceKeys(runsContainer: boolean) {
   }
 }
 
+/**
+ * @composeKeys services.deploy
+ * - `mode`, `replicas`: These set how many tasks run. For a job, `replicas` is its number of completions.
+ * - `labels`: These are the labels of the service.
+ * - `placement`, `resources`, `restart_policy`, `update_config`, `rollback_config`: The keys of each of these sections are listed
+ *   below.
+ * - `endpoint_mode` (mapped): With `dnsrr`, a service's name resolves to its tasks' own addresses on a [routed
+ *   network](docs/guides/clustered-software.md). On other networks it has no effect.
+ * - `x-skein-autoscale`: The number of replicas follows the load. See [autoscaling](docs/guides/autoscaling.md).
+ * - `x-skein-deadline`: A run of a job that takes longer than this is stopped, and fails.
+ * - `x-skein-min-running`: At least this many tasks keep running during updates and drains.
+ * - `x-skein-parallel`: This many tasks of a job run at once. The default is `replicas`.
+ * - `x-skein-priority`: This sets the [priority](docs/guides/namespaces.md#priorities-and-fair-shares) of pending tasks.
+ * - `x-skein-schedule`: The service is a job that runs on a schedule. The value is a cron expression, or a map.
+ * - `x-skein-skip-on-rollback`: With `true`, a stack rollback does not [rerun this job](docs/guides/migrations.md#rollbacks).
+ */
 const deployKeys = (runsContainer: boolean) =>
   ({
     mode: { read: choiceOf('replicated', 'global', 'replicated-job', 'global-job') },
@@ -165,6 +228,12 @@ function readContainerPlacement(field: YamlField, diagnostics: Diagnostics): Pla
 
 const isWord = ({ source }: YamlField, word: string): boolean => source.kind === 'scalar' && source.text === word
 
+/**
+ * @composeKeys services.deploy.update_config.x-skein-canary
+ * - `replicas`, `percent`: These give the number of canary tasks or `all`, and their share of the requests.
+ * - `promote`: The rollout continues after this duration. With `manual`, it waits until you promote it.
+ * - `max_error_rate`: This fraction of the canaries' requests, from 0 to 1, may get a 5xx response.
+ */
 const readCanaryKeys = mapOf({
   replicas: (field, diagnostics) => (isWord(field, 'all') ? ('all' as const) : readCount(field, diagnostics)),
   percent: readPercent,
@@ -194,6 +263,12 @@ function readRatio(field: YamlField, diagnostics: Diagnostics): number | undefin
   return ratio >= 0 && ratio <= 1 ? ratio : reportUnexpected(field, 'a number from 0 to 1', diagnostics)
 }
 
+/**
+ * @composeKeys services.deploy.x-skein-schedule
+ * - `cron`, `timezone`: These give the cron expression and its time zone.
+ * - `overlap`: This says what happens when a run is due before the previous one has finished: `skip` or `replace`.
+ * - `suspended`: With `true`, the schedule starts no run.
+ */
 const readScheduleKeys = mapOf({ cron: readText, timezone: readText, overlap: choiceOf('skip', 'replace'), suspended: readFlag })
 
 function readSchedule(field: YamlField, diagnostics: Diagnostics) {

@@ -45,6 +45,10 @@ function readEnvFile(
   let file: string | undefined
   let isRequired = true
   let isRaw = false
+  /**
+   * @composeKeys services.env_file services.label_file
+   * - `path`, `format`, `required`: These give the path of the file, its format, and whether it must exist.
+   */
   const readers = {
     path: (child: YamlField) => {
       file = readText(child, diagnostics)

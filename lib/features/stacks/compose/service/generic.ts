@@ -12,6 +12,13 @@ type Need = readonly [kind: string, amount: number | 'all']
 
 const isAll = ({ source }: YamlField): boolean => source.kind === 'scalar' && (source.text === 'all' || source.text === '-1')
 
+/**
+ * @composeKeys services.deploy.resources.reservations.generic_resources
+ * - `discrete_resource_spec`: Each item of the list reserves one kind of resource.
+ *
+ * @composeKeys services.deploy.resources.reservations.generic_resources.discrete_resource_spec
+ * - `kind`, `value`: These give the name of the resource, and the number to reserve.
+ */
 const readDiscrete = mapOf({ discrete_resource_spec: mapOf({ kind: readText, value: readCount }) })
 
 export const readGenericResources = listOf((field, diagnostics): Need | undefined => {
@@ -20,6 +27,11 @@ export const readGenericResources = listOf((field, diagnostics): Need | undefine
   return recordError(field, 'expected `discrete_resource_spec` with `kind` and `value`', diagnostics)
 })
 
+/**
+ * @composeKeys services.gpus services.deploy.resources.reservations.devices
+ * - `capabilities`, `count`, `device_ids`, `driver` (mapped): These request GPUs. Without `count` or `device_ids`, the task gets
+ *   all GPUs of its node.
+ */
 const readRequestKeys = mapOf(
   {
     capabilities: listOf(readScalar),

@@ -4,8 +4,25 @@ import type { Diagnostics } from '../diagnostics.js'
 import { readCount, readDuration, readFlag, readText, reportUnexpected, type YamlField } from '../fields.js'
 import { listOf, mapOf, omitUndefined, readScalar, unlessEmpty } from '../readers.js'
 
+/**
+ * @composeKeys services.healthcheck.x-skein-http services.x-skein-ready.http services.x-skein-ready.x-skein-http
+ * - `path`, `port`: The check requests this path, by default `/`. The port is a number, or the name of one of the service's
+ *   ports.
+ */
 const readHttp = mapOf({ path: readText, port: readPort })
+
+/**
+ * @composeKeys services.healthcheck.x-skein-tcp services.x-skein-ready.tcp services.x-skein-ready.x-skein-tcp
+ * - `port`: The check connects to this port, which is a number or the name of one of the service's ports.
+ */
 const readTcp = mapOf({ port: readPort })
+
+/**
+ * @composeKeys services.healthcheck
+ * - `test`, `disable`, `interval`, `timeout`, `retries`, `start_period`, `start_interval`: These define the [health
+ *   check](docs/guides/health.md).
+ * - `x-skein-http`, `x-skein-tcp`: These check the task with an HTTP request or a TCP connection, instead of `test`.
+ */
 const readKeys = mapOf({
   test: readTest,
   disable: readFlag,
@@ -36,6 +53,11 @@ export function readHealth(field: YamlField, diagnostics: Diagnostics): HealthCh
   )
 }
 
+/**
+ * @composeKeys services.x-skein-ready
+ * - `test`, `x-skein-http`, `x-skein-tcp`, `disable`, `interval`, `timeout`, `retries`: These mean the same as in `healthcheck`.
+ * - `http`, `tcp`: These are short for `x-skein-http` and `x-skein-tcp`.
+ */
 const readReadyKeys = mapOf({
   test: readTest,
   http: readHttp,

@@ -44,6 +44,20 @@ export interface NetworkUse {
   readonly aliases: readonly string[]
 }
 
+/**
+ * @composeKeys networks
+ * - `name`, `external`, `labels`, `internal`, `ipam`: These define the network. Joining the external network `host` means
+ *   `network_mode: host`.
+ * - `driver`, `driver_opts`, `attachable` (mapped): The network becomes a bridge on each node. Drivers other than `overlay` and
+ *   `bridge` are reported, as are their options.
+ * - `x-skein-routed`: On a [routed network](docs/guides/clustered-software.md), each container's address works on every node.
+ *
+ * @composeKeys networks.ipam
+ * - `config`: This lists the network's subnets.
+ *
+ * @composeKeys networks.ipam.config
+ * - `subnet`: The first IPv4 subnet is used. Any others are reported.
+ */
 const readDefinition = mapOf(
   {
     ...identityKeys,
@@ -104,6 +118,10 @@ export function networkUsesOf(
   const readAliases: FieldReader<readonly string[]> = driver.runsContainer
     ? listOf(readScalar)
     : (field, diagnostics) => reportNoEffect(field, 'it applies to containers only', diagnostics)
+  /**
+   * @composeKeys services.networks
+   * - `aliases`: These are further host names of the service in that network. They apply only to containers.
+   */
   const readOptions = mapOf({ aliases: readAliases }, knownNetworkUseKeys)
   return (field, diagnostics) => {
     const useOf = (key: string | undefined, at: YamlField, aliases: readonly string[] = []): NetworkUse | undefined => {

@@ -58,6 +58,12 @@ function readDefinition(
   const before = diagnostics.problems.length
   const noDriver = (child: YamlField) =>
     recordError(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, diagnostics)
+  /**
+   * @composeKeys secrets configs
+   * - `name`, `external`, `labels`, `file`, `environment`, `content`: These define the object and the source of its data.
+   *   [Changed data](docs/guides/stack-files.md#changing-a-secret-or-config) get a new name.
+   * - `driver`, `driver_opts`, `template_driver` (refused): If these were ignored, the task would get the wrong data.
+   */
   const declared = mapOf({
     ...identityKeys,
     ...originKeys(context),
@@ -113,6 +119,12 @@ interface Uses {
 
 const forContainers: FieldReader<number> = (field, diagnostics) =>
   reportNoEffect(field, "the files of a process belong to the peer's user", diagnostics)
+
+/**
+ * @composeKeys services.secrets services.configs
+ * - `source`, `target`: These name the secret or config, and the file in which the task gets it.
+ * - `uid`, `gid`, `mode`: These set the file's owner and permissions. They apply only to containers.
+ */
 const readContainerUse = mapOf({ source: asField, target: readText, uid: readCount, gid: readCount, mode: readFileMode })
 const readProcessUse = mapOf({ source: asField, target: readText, uid: forContainers, gid: forContainers, mode: forContainers })
 

@@ -8,6 +8,14 @@ import { choiceOf, listOf, mapOf, omitUndefined, readScalar } from '../readers.j
 import { valueBytes } from '../source/budget.js'
 import { validateWithModel } from './check-spec.js'
 
+/**
+ * @composeKeys services.ports
+ * - `name`, `target`, `published`, `protocol`, `mode`, `host_ip`: These define a [published port](docs/guides/ports.md). If
+ *   `published` is a range, its first port is used.
+ * - `x-skein-balance`: This sets how a task is chosen for a connection: `least-busy`, `round-robin` or `source`.
+ * - `x-skein-proxy-protocol`: With `v1` or `v2`, each connection to the published TCP port begins with a PROXY header, which
+ *   tells the task the client's address.
+ */
 const readKeys = mapOf(
   {
     // Compose takes any text here. In a spec, the name may become part of a variable's name.

@@ -45,6 +45,11 @@ export interface ServiceRelations {
   isAwaited: boolean
 }
 
+/**
+ * @composeKeys services.depends_on
+ * - `condition`, `required`: These say which state of the dependency the service waits for, and whether the dependency is
+ *   required.
+ */
 const readOptions = mapOf({ condition: choiceOf(...dependencyConditions), required: readFlag }, knownDependencyKeys)
 
 export function readDependencies(field: YamlField, diagnostics: Diagnostics): readonly Dependency[] | undefined {

@@ -30,7 +30,55 @@ const fieldOfKey: Readonly<Record<string, string>> = {
   max_body: 'bodyBytesMax',
 }
 
-/** A reader for each option, by its YAML key. `fieldsOf` then converts the keys to spec field names. */
+/**
+ * A reader for each option, by its YAML key. `fieldsOf` then converts the keys to spec field names.
+ *
+ * @composeKeys services.x-skein-routes
+ * - `allow`, `deny`: These list the addresses and CIDR ranges of the only clients that are served, and of clients that get status
+ *   403.
+ * - `basic_auth`, `forward_auth`: The route requires HTTP basic authentication, or asks another service whether each request may
+ *   pass.
+ * - `guard_prefix`: With `true`, access rules and authentication also cover paths that only begin with the text of `path`.
+ * - `rate_limit`: This limits the requests of each client address, on each node.
+ * - `redirect_to`: Every request is redirected to this host or URL.
+ * - `cors`: This lets pages of other origins call the route.
+ * - `request_headers`, `response_headers`: These set headers of the request and of the response. An empty value removes the
+ *   header.
+ * - `sticky`: A cookie routes each client to the same task.
+ * - `prefer_local`: With `true`, a request goes to a task on the node that has received it, if one there can serve it.
+ * - `assets`: While two versions serve, a request below this path that gets status 404 is retried on the other version.
+ * - `compress`: Responses are compressed with brotli or gzip.
+ * - `timeouts`: This limits how long the proxy waits for the task.
+ * - `http2`: With `false`, HTTPS clients of this host are not offered HTTP/2.
+ *
+ * @composeKeys services.x-skein-routes.cors
+ * - `origins`, `methods`, `headers`, `credentials`: These list the allowed origins, methods and request headers, and say whether
+ *   a page may send cookies and passwords.
+ * - `expose`, `max_age`: These list the response headers that a page may read, and say how long a browser may cache a preflight
+ *   response.
+ *
+ * @composeKeys services.x-skein-routes.rate_limit
+ * - `requests`, `period`, `burst`: A client may send `requests` in each `period` on average, and `burst` at once after a pause.
+ *
+ * @composeKeys services.x-skein-routes.basic_auth
+ * - `secret`, `realm`: These name the secret with the `htpasswd` lines, and the protected area that the client is shown.
+ * - `user_header`, `remove_header`: These name a header in which the task gets the user's name, and remove the `Authorization`
+ *   header.
+ *
+ * @composeKeys services.x-skein-routes.forward_auth
+ * - `url`: This URL gets a GET for each request. Status 2xx lets the request pass.
+ * - `request_headers`, `response_headers`: These list the client's headers that are sent there, and the headers of the response
+ *   that the task gets.
+ *
+ * @composeKeys services.x-skein-routes.sticky
+ * - `cookie`, `max_age`, `secure`, `http_only`, `same_site`, `domain`: These give the name of the cookie, and its attributes.
+ *
+ * @composeKeys services.x-skein-routes.compress
+ * - `min_size`, `types`, `except_types`: These choose the responses to compress, by their size and media type.
+ *
+ * @composeKeys services.x-skein-routes.timeouts
+ * - `response`, `idle`: These limit the wait for the head of the response, and the time without data in either direction.
+ */
 export function routeOptionReaders(readSecret: FieldReader<string>) {
   // Reads a scalar with `short`, and a map with the readers in `keys`.
   const shortOr = (short: FieldReader<unknown>, keys: Record<string, FieldReader<unknown>>): FieldReader<unknown> => {

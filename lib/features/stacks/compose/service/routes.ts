@@ -14,6 +14,15 @@ export function routesReader(secrets: PayloadNames): FieldReader<readonly Route[
       key && (secrets.get(key) ?? recordError(field, `no secret ${key} at the top level; add it under \`secrets\``, diagnostics))
     )
   }
+  /**
+   * @composeKeys services.x-skein-routes
+   * - `host`, `path`, `port`: The route matches this host and path prefix, and passes requests to this port of the task.
+   * - `strip_path`: With `true`, the prefix is removed from the request's path.
+   * - `tls`: The certificate for [HTTPS](docs/guides/https.md) comes from `acme`, or from the secrets that a map names.
+   * - `redirect`: This decides whether HTTP requests are redirected to HTTPS.
+   * - `max_body`: Larger request bodies get status 413.
+   * - `h2c`: With `true`, the task speaks HTTP/2 without TLS, as gRPC servers do.
+   */
   const readKeys = mapOf({
     host: readText,
     path: readText,
@@ -32,6 +41,11 @@ export function routesReader(secrets: PayloadNames): FieldReader<readonly Route[
   }, 'a list of routes')
 }
 
+/**
+ * @composeKeys services.x-skein-routes.tls
+ * - `secret`, `key_secret`: These name the secret with the certificate chain, and the one with the private key if that is
+ *   separate.
+ */
 function tlsReader(readSecret: FieldReader<string>): FieldReader<Route['tls']> {
   return (field, diagnostics) => {
     if (field.source.kind === 'scalar') return choiceOf('acme')(field, diagnostics)

@@ -10,6 +10,13 @@ import { fieldsFrom, type KeyTable, pathsOf, readersOf } from '../key-table.js'
 import type { FieldValues } from '../readers.js'
 import { readReady } from './health.js'
 
+/**
+ * @composeKeys services
+ * - `stop_signal`, `stop_grace_period`: These set the signal that stops a task, and the time until it is killed.
+ * - `x-skein-self-fence-after`: A node stops the task after this long without a manager. Use it for a task that must never run
+ *   twice, as in the [example](docs/guides/stack-files.md#an-example).
+ * - `x-skein-ready`: This defines a [readiness check](docs/guides/health.md#readiness).
+ */
 const rows = {
   stop_signal: { field: 'stopSignal', read: readSignal },
   stop_grace_period: { field: 'stopGraceMs', read: readDuration },

@@ -14,6 +14,15 @@ import { type BaseDirs, hostPath, type ParsedMount, parseTmpfs, parseVolume, pro
 /** Maps a name in the file to the settings that every mount of the volume carries. */
 export type StackVolumes = ReadonlyMap<string, Pick<VolumeMount, 'source' | 'labels' | 'driver' | 'driverOptions' | 'shared'>>
 
+/**
+ * @composeKeys volumes
+ * - `name`, `external`, `labels`, `driver`, `driver_opts`: These define the volume. As in Swarm, a missing external volume is
+ *   created.
+ * - `x-skein-shared`: Tasks can use this volume on any node, so they [are not tied to
+ *   one](docs/guides/volumes.md#tasks-follow-their-data).
+ * - `x-skein-backup` (refused): This key belongs to the service that writes the volume.
+ * - `x-skein-snapshots` (reported): This key belongs to the service that writes the volume.
+ */
 const readDefinition = mapOf({
   ...identityKeys,
   driver: readScalar,
@@ -72,6 +81,24 @@ function reportIgnored({ mount, ignored }: ParsedMount<Mount>, field: YamlField,
   return mount
 }
 
+/**
+ * @composeKeys services.volumes
+ * - `type`, `source`, `target`, `read_only`, `bind`, `volume`, `tmpfs`: These define a mount. The types `cluster`, `npipe` and
+ *   `image` are reported.
+ * - `x-skein-shared`: The task can use this mount on any node, so it [is not tied to
+ *   one](docs/guides/volumes.md#tasks-follow-their-data).
+ * - `x-skein-send`: This decides whether the mounted path [is uploaded](docs/guides/files.md#mounts).
+ *
+ * @composeKeys services.volumes.bind
+ * - `propagation`, `create_host_path`: These set the mount's propagation, and whether a missing path is created on the node.
+ *
+ * @composeKeys services.volumes.volume
+ * - `labels`, `nocopy`: These set the volume's labels, and keep the image's files from being copied into a new volume.
+ * - `subpath` (refused): If this were ignored, the task would get the wrong directory.
+ *
+ * @composeKeys services.volumes.tmpfs
+ * - `size`, `mode`: These set the size and the permissions of the tmpfs.
+ */
 const readMountKeys = mapOf(
   {
     type: choiceOf('volume', 'bind', 'tmpfs', 'cluster', 'npipe', 'image'),

@@ -91,6 +91,10 @@ export class ExtendsResolver {
     const { diagnostics } = this.#reading
     let service: YamlField | undefined = at.source.kind === 'map' ? undefined : at
     let file: YamlField | undefined
+    /**
+     * @composeKeys services.extends
+     * - `service`, `file`: These name the service to inherit from, and the file that defines it.
+     */
     const readers = {
       service: (child: YamlField) => {
         service = child

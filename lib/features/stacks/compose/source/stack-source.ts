@@ -141,6 +141,11 @@ function readIncluded(at: YamlField, dir: string, reading: ParseContext, include
   let paths: readonly string[] = []
   let explicitDir: string | undefined
   let envFiles: readonly string[] = []
+  /**
+   * @composeKeys include
+   * - `path`, `env_file`, `project_directory`: These name the included files, the files with their variables, and the directory
+   *   in which their relative paths start.
+   */
   const readers = {
     path: (child: YamlField) => {
       paths = child.source.kind === 'list' ? (readTexts(child, diagnostics) ?? []) : [readText(child, diagnostics) ?? '']
