@@ -18,7 +18,7 @@ import { churnOf } from './soak/churn.js'
 
 const npm = new URL('../npm/', import.meta.url)
 const { connect }: typeof import('../lib/index.js') = await import(`${npm}index.js`)
-const { createQueue }: typeof import('../lib/features/queues/index.js') = await import(`${npm}queue.js`)
+const { createQueue }: typeof import('../lib/entries/queue.js') = await import(`${npm}queue.js`)
 
 const text = { type: 'string' } as const
 const { snapshots, format, minutes = '70' } = parseArgs({ options: { snapshots: text, format: text, minutes: text } }).values

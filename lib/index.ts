@@ -2,7 +2,7 @@
  * skein is Docker Swarm as a library: Node processes form a cluster, replicate the desired state, and keep services running.
  * Start with `createPeer`, which makes this process a node, or `connect`, which returns a client of an existing cluster.
  *
- * These exports and the subpaths in package.json are the whole public API. Importing has no side effects.
+ * These exports and those of the files in entries/ are the whole public API. Importing has no side effects.
  * @module
  */
 
@@ -35,6 +35,7 @@ export type { UnnamedVolume } from './model/data/unnamed-volume.js'
 export type { VolumeBackup } from './model/data/volume-backup.js'
 export type { EventKind } from './model/event.js'
 export type { LevelObstacle } from './model/level.js'
+export type { DriverAbility } from './model/nodes/driver-abilities.js'
 export type { HostProblem } from './model/nodes/host-problem.js'
 export type { LimitController } from './model/nodes/limit-controllers.js'
 export type { Availability, NodeDescription, NodeRole, NodeState, Software } from './model/nodes/node.js'
@@ -64,7 +65,7 @@ export type { AvailabilityBudget, RollbackPolicy, UpdateOrder, UpdatePolicy } fr
 export type { DrainedService, FieldChange, PlannedStep, ServicePlan, Unplaced } from './model/tasks/service-plan.js'
 export type { Shortage } from './model/tasks/shortage.js'
 export type { DesiredState, TaskState } from './model/tasks/task.js'
-export type { PathStat } from './model/tasks/task-io.js'
+export type { LogOptions, PathStat, UnitLogLine } from './model/tasks/task-io.js'
 export type { KeyRole } from './model/tenants/access-key.js'
 export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './model/tenants/namespace-settings.js'
 export type { Quota, QuotaUse } from './model/tenants/quota.js'
@@ -348,16 +349,8 @@ export type {
   WatchOptions,
 } from './protocol/contract/watch.js'
 export { makeFoundingToken } from './protocol/security/index.js'
-export {
-  type Assigned,
-  type DockerDriverOptions,
-  type DriverAbility,
-  dockerDriver,
-  inlineDriver,
-  type LogOptions,
-  processDriver,
-  type RuntimeDriver,
-  type Unit,
-  type UnitEnd,
-  type UnitLogLine,
-} from './runtime/drivers/index.js'
+export { dockerDriver } from './runtime/drivers/docker/create-driver.js'
+export type { DockerDriverOptions } from './runtime/drivers/docker/options.js'
+export type { Assigned, RuntimeDriver, Unit, UnitEnd } from './runtime/drivers/driver.js'
+export { inlineDriver } from './runtime/drivers/inline/inline-driver.js'
+export { processDriver } from './runtime/drivers/process/process-driver.js'

@@ -8,38 +8,20 @@ import { chunkFileName, fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
 import { publicTypes } from './public-types.mjs'
 
-/** Entries by file name. All land in one folder, so a program that is started by path lies beside its starter, as in lib/. */
-const entries = {
-  index: 'lib/index.ts',
-  raft: 'lib/raft/index.ts',
-  'raft-core': 'lib/raft/core/index.ts',
-  drivers: 'lib/runtime/drivers/index.ts',
-  compose: 'lib/features/stacks/compose/index.ts',
-  'docker-api': 'lib/frontends/docker-api/index.ts',
-  kubernetes: 'lib/runtime/drivers/kubernetes/index.ts',
-  queue: 'lib/features/queues/index.ts',
-  cache: 'lib/features/cache/index.ts',
-  keyv: 'lib/features/cache/keyv.ts',
-  'node-cron': 'lib/features/coordination/node-cron.ts',
-  'socket-io': 'lib/frontends/adapters/socket-io/index.ts',
-  'express-session': 'lib/frontends/adapters/express-session.ts',
-  'fastify-session': 'lib/frontends/adapters/fastify-session.ts',
-  'express-rate-limit': 'lib/frontends/adapters/express-rate-limit.ts',
-  servers: 'lib/frontends/servers/index.ts',
-  sim: 'lib/lab/sim/index.ts',
-  testing: 'lib/lab/testing/index.ts',
+/** These are started by path. All bundles land in one folder, so such a program lies beside its starter, as in lib/. */
+const programs = {
   cli: 'lib/frontends/cli/main.ts',
   'peer-process': 'lib/frontends/cli/demo/peer-process.ts',
   'skein-thread': 'lib/peer/thread/skein-thread.ts',
 }
-const programs = new Set(['cli', 'peer-process', 'skein-thread'])
-const libraries = Object.keys(entries).filter((name) => !programs.has(name))
 
 /** Needs the declarations that tsc wrote to dist/lib/. */
 export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
-  await bundleModules(root, entries, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
+  const entries = publishedEntries(root)
+  const inputs = { ...entries, ...programs }
+  await bundleModules(root, inputs, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
   chmodSync(join(out, 'cli.js'), 0o755)
   // Every node runs it. It needs a sixth of the code in the chunks that it would share with the peer.
   await bundleModules(root, 'lib/runtime/ingress/skein-proxy.ts', { dir: out, codeSplitting: false })
@@ -57,10 +39,10 @@ export async function bundle(root) {
       `import { createRequire } from 'node:module'\n${exported} createRequire(import.meta.url)('${name}')\n` +
         "export const traced = () => import('./traced.cjs')\n",
     )
-  await Promise.all([bundlePages(root), bundleCommonJs(root, out, libraries)])
+  await Promise.all([bundlePages(root), bundleCommonJs(root, out, Object.keys(entries))])
   writeFileSync(join(out, 'traced.cjs'), tracedFiles(out))
   const types = join(out, 'types')
-  const modules = libraries.map((name) => relative('lib', entries[name]).replace(/\.ts$/, ''))
+  const modules = Object.values(entries).map((file) => relative('lib', file).replace(/\.ts$/, ''))
   const compiled = join(root, 'dist', 'lib')
   for (const [file, text] of publicTypes(modules.map((module) => join(compiled, `${module}.d.ts`)))) {
     const target = join(types, relative(compiled, file))
@@ -72,20 +54,26 @@ export async function bundle(root) {
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
 }
 
+/** The source of each entry that users can import, by the name of its bundle. */
+function publishedEntries(root) {
+  const subpaths = readdirSync(join(root, 'lib', 'entries')).map((file) => [basename(file, '.ts'), `lib/entries/${file}`])
+  return { index: 'lib/index.ts', ...Object.fromEntries(subpaths) }
+}
+
 /**
  * Names what skein loads by a computed path, in the forms that file tracers such as @vercel/nft understand. They reach this list
  * through the wrappers of `required`. Bundlers skip those wrappers, so they copy no program into an app's bundle.
  */
 function tracedFiles(out) {
   const files = readdirSync(out)
-  const programs = files.filter((file) => /^skein-.*\.js$/.test(file)).map((file) => `./${file}`)
+  const started = files.filter((file) => /^skein-.*\.js$/.test(file)).map((file) => `./${file}`)
   const scripts = readdirSync(join(out, 'dashboard')).map((file) => `dashboard/${file}`)
   return [
     '// Never loaded. It shows file tracers what skein needs at run time.',
     "const fs = require('fs')",
     "const path = require('path')",
     ...Object.keys(required).map((name) => `require('${name}')`),
-    ...[...programs, 'bcryptjs', 'apache-md5'].map((name) => `import('${name}')`),
+    ...[...started, 'bcryptjs', 'apache-md5'].map((name) => `import('${name}')`),
     "try { require('acme-client') } catch {}",
     ...[...files.filter((file) => file.endsWith('.html')), ...scripts].map(
       (file) => `fs.readFileSync(path.join(__dirname, '${file}'))`,

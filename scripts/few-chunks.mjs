@@ -16,17 +16,17 @@ const deciding = [
   'lib/peer/manager-part.ts',
   'lib/peer/client/connect.ts',
   'lib/runtime/ingress/proxy/node-proxy.ts',
-  'lib/runtime/drivers/index.ts',
-  'lib/features/stacks/compose/index.ts',
-  'lib/frontends/docker-api/index.ts',
-  'lib/frontends/servers/index.ts',
-  'lib/runtime/drivers/kubernetes/index.ts',
-  'lib/raft/index.ts',
-  'lib/raft/core/index.ts',
-  'lib/lab/sim/index.ts',
-  'lib/frontends/adapters/socket-io/index.ts',
+  'lib/entries/drivers.ts',
+  'lib/entries/compose.ts',
+  'lib/entries/docker-api.ts',
+  'lib/entries/servers.ts',
+  'lib/entries/kubernetes.ts',
+  'lib/entries/raft.ts',
+  'lib/entries/raft-core.ts',
+  'lib/entries/sim.ts',
+  'lib/entries/socket-io.ts',
   // Keeps the adapters' shared code out of the chunk that imports the optional socket.io-adapter.
-  'lib/frontends/adapters/express-rate-limit.ts',
+  'lib/entries/express-rate-limit.ts',
 ]
 
 /** Rolldown's `codeSplitting`: modules share a chunk if the same deciding modules import them. Rolldown cuts the rest. */

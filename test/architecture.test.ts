@@ -16,7 +16,9 @@ const lib = fileURLToPath(new URL('../../lib', import.meta.url))
 const read = (file: string): string => readFileSync(join(lib, file), 'utf8')
 
 /** A layer imports only those before it. Imports of types count too. */
-const layers = 'base model raft protocol overlay scheduler runtime control features peer lab frontends index.ts'.split(' ')
+const layers = 'base model raft protocol overlay scheduler runtime control features peer lab frontends entries index.ts'.split(
+  ' ',
+)
 /** The guideline is about 30 files per folder. */
 const filesInFolderMax = 32
 
@@ -109,7 +111,7 @@ function reachedFrom(starts: readonly string[], follows = (_: Import) => true): 
 
 t.test('lib/ holds only the layers, and each part outside the features has its rule', async (t) => {
   t.strictSame(readdirSync(lib).sort(), layers.toSorted())
-  const parts = new Set(files.filter((file) => !file.startsWith('features/')).map(partOf))
+  const parts = new Set(files.filter((file) => !/^(features|entries)\//.test(file)).map(partOf))
   t.strictSame(
     [...parts].filter((part) => !mayImport.has(part)),
     ['index.ts'],
@@ -123,6 +125,24 @@ t.test('imports only point to lower layers, and keep the rule of their folder', 
   )
   const violations = imports.filter((each) => !allowed(each)).map(({ from, to, line }) => `lib/${from}:${line} imports lib/${to}`)
   t.strictSame(violations, [], 'no forbidden import')
+})
+
+t.test('each published entry has a file that only lists its exports by name, and that no other file imports', async (t) => {
+  const entries = files.filter((file) => file === 'index.ts' || file.startsWith('entries/'))
+  const { exports } = JSON.parse(read('../package.json')) as { exports: Record<string, { types?: string }> }
+  const published = Object.values(exports).flatMap(({ types }) => types?.replace(/^.*\/types\/(.*)\.d\.mts$/, '$1.ts') ?? [])
+  t.strictSame(published.toSorted(), entries.toSorted(), 'package.json publishes these files and no others')
+  t.strictSame(
+    imports.filter(({ to }) => entries.includes(to)),
+    [],
+    'import the module that declares the name, or the index.ts of its folder',
+  )
+  const isList = (node: ts.Node) => ts.isExportDeclaration(node) && node.exportClause?.kind === ts.SyntaxKind.NamedExports
+  t.strictSame(
+    entries.filter((file) => !parse(file).statements.every(isList)),
+    [],
+    'with `export *`, a new internal export would be published',
+  )
 })
 
 t.test('no folder holds many more than 30 files', async (t) => {
@@ -158,12 +178,7 @@ t.test('the client.ts and manager.ts of every feature are imported by the matchi
 })
 
 t.test("a client's code never reaches a manager's, and loads neither Raft nor the tables", async (t) => {
-  const starts = [
-    'features/client-list.ts',
-    'features/queues/index.ts',
-    'features/cache/keyv.ts',
-    'features/coordination/node-cron.ts',
-  ]
+  const starts = ['features/client-list.ts', 'entries/queue.ts', 'entries/keyv.ts', 'entries/node-cron.ts']
   t.strictSame(
     reachedFrom(starts).filter((file) => /^control\/manager\/|\/manager\.ts$/.test(file)),
     [],

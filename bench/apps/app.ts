@@ -13,7 +13,7 @@ createServer((_request, response) => response.end('ok')).listen(0, '127.0.0.1')
 const settings = JSON.parse(process.argv[2]!)
 const { entry = new URL('../../npm/index.js', import.meta.url).href, ...options } = settings ?? {}
 const peer: Peer = settings && (await (await import(entry)).createPeer(options))
-const queues = (): Promise<typeof import('../../lib/features/queues/index.js')> => import(new URL('queue.js', entry).href)
+const queues = (): Promise<typeof import('../../lib/entries/queue.js')> => import(new URL('queue.js', entry).href)
 
 let target: QueueTarget | undefined
 let held: AbortSignal | undefined

@@ -78,7 +78,7 @@ async function connectToLeader(cluster: AppProcesses<Commands>): Promise<Client>
 }
 
 async function cacheOf(client: Client) {
-  const { createCache }: typeof import('../../lib/features/cache/index.js') = await published('cache')
+  const { createCache }: typeof import('../../lib/entries/cache.js') = await published('cache')
   return createCache(client, 'bench')
 }
 

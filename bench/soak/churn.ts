@@ -1,5 +1,5 @@
 /** Work in which every name is new, and is removed again. Whatever it leaves behind is a history or a leak. */
-import type * as queues from '../../lib/features/queues/index.js'
+import type * as queues from '../../lib/entries/queue.js'
 import type { Client } from '../../lib/index.js'
 import { revokedKeysRetained } from '../../lib/model/tenants/access-key.js'
 

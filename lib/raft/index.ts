@@ -1,5 +1,5 @@
 /**
- * The entry point of `skein/raft`, a Raft library that can be used without the rest of skein. Most users need only `Raft` with a
+ * Published as `skein/raft`: a Raft library that can be used without the rest of skein. Most users need only `Raft` with a
  * `StateMachine` and a `RaftTransport`. `RaftRunner` is the byte-level API, for state machines with their own storage. `RawNode`
  * is the pure core, for simulations and other runners. `RaftDisk` is the durable log.
  *
@@ -7,78 +7,25 @@
  * @module
  */
 
-export type { Clock } from '../base/clock.js'
-export type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
-export type { Random } from '../base/random.js'
-export type { RaftLane } from '../base/wire/channels.js'
-export type { AutopilotOptions, AutopilotPlan, AutopilotStep, Waiting } from './autopilot/index.js'
 export {
   APPEND_THREAD,
   APPLY_THREAD,
-  type BasicStatus,
   type ConfChange,
-  type ConfChangeSingle,
   type ConfState,
-  type DropReason,
-  decodeConfChange,
-  type Entry,
-  type EntryType,
-  type HardState,
-  isRaftError,
   MemoryStorage,
-  type MemoryStorageStart,
   type Message,
-  type MessageType,
-  type Moment,
-  NONE,
-  type ProgressState,
-  type ProgressStatus,
-  RaftError,
-  type RaftErrorCode,
   type RaftId,
   type RaftOptions,
-  type RaftState,
-  type RaftStatus,
   RawNode,
-  type ReadState,
-  type Ready,
-  type Snapshot,
-  type SoftState,
-  type Storage,
 } from './core/index.js'
-export { type ApplyOptions, Raft, type RaftPeerOptions, type RaftPeerStatus, type ReadOptions } from './raft.js'
-export { planRecovery, type RecoveryOptions, type RecoveryPlan, recoverRaft } from './recovery.js'
+export { Raft, type RaftPeerOptions, type RaftPeerStatus } from './raft.js'
 export {
-  type EntryPosition,
-  type ProposeOptions,
-  type QuorumStatus,
-  type RaftEvent,
-  type RaftRole,
   RaftRunner,
   type RaftRunnerMetrics,
-  type RaftRunnerOptions,
   type RaftRunnerStatus,
   type RaftTransport,
-  type SnapshotTransfer,
   type StateMachine as RunnerStateMachine,
   type Summary,
-  type WaitOptions,
 } from './runner/index.js'
-export type { ConfirmOptions } from './runner/requests/proposals.js'
 export type { StateMachine } from './typed-machine.js'
-export {
-  nodeFiles,
-  RaftDisk,
-  type RaftDiskOpened,
-  type RaftDiskOptions,
-  type Repair,
-  type SnapshotMark,
-  type SnapshotMeta,
-  type WalBatch,
-  type WalContents,
-  type WalFile,
-  type WalFiles,
-  type WalMetrics,
-} from './wal/index.js'
-export type { SnapshotDigest, SnapshotId } from './wal/snapshot-reader.js'
-export type { WalOptions } from './wal/wal.js'
+export { RaftDisk, type WalBatch } from './wal/index.js'

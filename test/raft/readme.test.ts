@@ -43,7 +43,7 @@ t.test('the example in the raft README compiles strictly and prints the expected
   t.teardown(() => rmSync(dir, { recursive: true, force: true }))
   const file = join(dir, 'example.ts')
   // Import from this test's build. The package name may resolve to another build.
-  writeFileSync(file, (example as string).replace("'skein/raft'", "'../../../lib/raft/index.js'"))
+  writeFileSync(file, (example as string).replace("'skein/raft'", "'../../../lib/entries/raft.js'"))
   const config = ts.parseJsonConfigFileContent(
     { extends: join(root, 'tsconfig.json'), files: [file], compilerOptions: { rootDir: dir, outDir: dir, incremental: false } },
     ts.sys,

@@ -1,8 +1,9 @@
 /**
- * cache: the entry point `skein/cache`, a cache that all processes of an app share. Entries are kept in the leader's memory and
+ * cache: the code behind `skein/cache`, a cache that all processes of an app share. Entries are kept in the leader's memory and
  * not in the Raft log, so any of them may be evicted, and a new leader starts empty. It is a preview; see
  * docs/reference/stability.md.
  * @module
  */
+
 export { createCache } from './cache.js'
-export type { Cache, CacheCall, CacheDefaults, CacheWriteOptions } from './types.js'
+export type { Cache } from './types.js'

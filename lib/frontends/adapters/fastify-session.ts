@@ -10,8 +10,6 @@ import type { SessionStoreOptions } from './session-options.js'
 import { type SessionRecord, sessionOf } from './session-record.js'
 import { callBack, StoredSessions } from './sessions.js'
 
-export type { SessionStoreOptions }
-
 type Session = Parameters<SessionStore['set']>[1]
 
 /**

@@ -6,5 +6,5 @@
  * May import: base, model, contract, compose, drivers (only types). Must never know: peers, managers, engines, the command line.
  * @module
  */
-export type { DockerApiTls } from './http/listen.js'
-export { type DockerApi, type DockerApiOptions, serveDockerApi } from './serve.js'
+
+export { type DockerApiOptions, serveDockerApi } from './serve.js'

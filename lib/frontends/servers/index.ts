@@ -7,15 +7,11 @@
  * @module
  */
 
-export { type AddOptions, addServers } from './add.js'
-export type { InstallOptions } from './carry-out.js'
+export { addServers } from './add.js'
 export type { ChangeOptions, ServerChange, ServerContext, ServerPlan } from './fleet.js'
-export { type InstallServerOptions, installServer } from './install-here.js'
-export { type ListedServer, listServers } from './list.js'
-export type { NodeOptions } from './node-source.js'
-export { type RemoveOptions, removeServers } from './remove.js'
-export type { RestoreServersOptions } from './restore.js'
+export { installServer } from './install-here.js'
+export type { ListedServer } from './list.js'
+export { listServers } from './list.js'
+export { removeServers } from './remove.js'
 export type { ServerSettings } from './settings.js'
-export type { SshOptions } from './ssh.js'
-export { connectThroughSsh, type TunnelOptions } from './tunnel.js'
-export { type UpgradeOptions, upgradeServers } from './upgrade.js'
+export { upgradeServers } from './upgrade.js'

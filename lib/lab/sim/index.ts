@@ -9,21 +9,11 @@
  * @module
  */
 
-export { type CheckName, claims, type RunCounts, SimViolation } from './checks.js'
-export { FAILOVER_TICKS_MAX, type FailoverOptions, type Incident, simulateFailover } from './failover.js'
-export type { Value } from './linearizability/history.js'
-export { type CheckOptions, checkHistory, type HistoryVerdict, type Operation, parseHistory } from './linearizability/index.js'
-export { simulate, type Verdict } from './raft-sim.js'
-export { type Shorter, shrink } from './shrink.js'
-export type { SimCore, SimCoreConfig, SimHooks } from './sim-context.js'
-export type { Damage } from './sim-disk.js'
+export { type CheckName, claims, type RunCounts } from './checks.js'
+export { type FailoverOptions, type Incident, simulateFailover } from './failover.js'
+export { checkHistory } from './linearizability/index.js'
+export { simulate } from './raft-sim.js'
+export { shrink } from './shrink.js'
+export type { SimCoreConfig, SimHooks } from './sim-context.js'
 export type { SimOptions } from './sim-options.js'
-export {
-  type DiskPlan,
-  type Ingredient,
-  ingredients,
-  type NetworkPlan,
-  type SimPlan,
-  type Trouble,
-  type Work,
-} from './sim-plan.js'
+export { type Ingredient, ingredients, type SimPlan } from './sim-plan.js'

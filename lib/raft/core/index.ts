@@ -7,38 +7,43 @@
  * May import: base. Must never know: sockets, disks, timers, promises, encodings of messages, what the entries mean.
  * @module
  */
+
 export { decodeConfChange, encodeConfChange, isConfChange } from './conf-change.js'
-export { ENTRY_OVERHEAD_BYTES, entriesSizeBytes, entrySizeBytes, limitSize, payloadSizeBytes } from './entries.js'
+export { entriesSizeBytes, entrySizeBytes, limitSize } from './entries.js'
 export {
   type DropReason,
   ErrCompacted,
-  ErrSnapOutOfDate,
   ErrSnapshotTemporarilyUnavailable,
-  ErrStepLocalMsg,
-  ErrStepPeerNotFound,
   ErrUnavailable,
   isRaftError,
-  proposalDropped,
   RaftError,
   type RaftErrorCode,
 } from './errors.js'
 export { checkInvariants } from './invariants.js'
 export type { Moment } from './lease.js'
 export { MemoryStorage, type MemoryStorageStart } from './memory-storage.js'
-export {
-  isLocalType,
-  isResponseType,
-  isStorageThread,
-  type Message,
-  type MessageFields,
-  type MessageType,
-  makeMessage,
-} from './messages.js'
-export { type RaftOptions, type ResolvedRaftOptions, resolveRaftOptions } from './options.js'
+export { isLocalType, type Message, type MessageFields, type MessageType, makeMessage } from './messages.js'
+export { type RaftOptions, resolveRaftOptions } from './options.js'
 export type { ProgressState } from './progress.js'
 export { RawNode } from './raw-node.js'
 export { beatOf } from './reads.js'
 export type { Ready } from './ready.js'
-export * from './state.js'
+export {
+  APPEND_THREAD,
+  APPLY_THREAD,
+  type ConfChange,
+  type ConfChangeSingle,
+  type ConfState,
+  type Entry,
+  type EntryType,
+  type HardState,
+  NONE,
+  type RaftId,
+  type RaftState,
+  type ReadState,
+  type Snapshot,
+  type SoftState,
+  type Storage,
+} from './state.js'
 export type { BasicStatus, ProgressStatus, RaftStatus } from './status.js'
 export { Succession, type SuccessionCore } from './succession.js'

@@ -6,5 +6,6 @@
  * May import: base, storage, model, drivers. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
+
 export { kubernetesDriver } from './kubernetes-driver.js'
 export type { KubernetesDriverOptions } from './options.js'
