@@ -75,7 +75,7 @@ function tracedFiles(out) {
     ...Object.keys(required).map((name) => `require('${name}')`),
     ...[...started, 'bcryptjs', 'apache-md5'].map((name) => `import('${name}')`),
     "try { require('acme-client') } catch {}",
-    ...[...files.filter((file) => file.endsWith('.html')), ...scripts].map(
+    ...[...files.filter((file) => file.endsWith('.html.gz')), ...scripts].map(
       (file) => `fs.readFileSync(path.join(__dirname, '${file}'))`,
     ),
     '',

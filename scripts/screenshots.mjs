@@ -1,7 +1,9 @@
 // Makes the pictures of the README and of the lab's guide, in screenshots/. Needs a build and Chromium.
 // Usage: node scripts/screenshots.mjs [SCENE...]
+import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { readPage } from '../dist/lib/features/web/read-page.js'
 import { lessons } from '../dist/lib/lab/raft-lab/lessons.js'
 import { launchBrowser, openPage } from '../dist/test/support/browser.js'
 import { dashboardScene } from './dashboard-scene.mjs'
@@ -14,7 +16,9 @@ const scenes = {
   dashboard: (browser, folder) => dashboardScene(browser, join(folder, 'dashboard.png'), pageOptions),
   async lab(browser, folder) {
     const twoLeaders = lessons[3].link.replace(/&at=\d+/, '&at=1050')
-    const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, {
+    const file = join(root, 'dist', 'raft-lab.html')
+    writeFileSync(file, (await readPage('raft-lab')).html)
+    const { page } = await openPage(browser, `${pathToFileURL(file)}${twoLeaders}`, {
       ...pageOptions,
       viewport: { width: 1280, height: 962 },
     })

@@ -1,11 +1,13 @@
 import { readFile } from 'node:fs/promises'
 import nodeModule from 'node:module' // the banner of a bundled app declares the name createRequire itself
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { gunzip } from 'node:zlib'
 import { SkeinError } from '../../base/errors.js'
 
 /** Reads a page that scripts/pages.mjs built. `policy` is the value for its Content-Security-Policy header. */
 export async function readPage(name: 'raft-lab' | 'dashboard'): Promise<{ readonly html: string; readonly policy: string }> {
-  const html = await readFile(pathOf(name), 'utf8')
+  const html = (await readCompressed(pathOf(name))).toString()
   const [, policy] = /http-equiv="Content-Security-Policy" content="([^"]+)"/.exec(html)!
   // Browsers accept frame-ancestors only in a header.
   return { html, policy: `${policy}; frame-ancestors 'none'` }
@@ -13,7 +15,11 @@ export async function readPage(name: 'raft-lab' | 'dashboard'): Promise<{ readon
 
 /** Reads a script that a page loads only when it needs it. */
 export function readScript(page: 'dashboard', name: string): Promise<Buffer> {
-  return readFile(join(dirname(pathOf(page)), page, `${name}.js`))
+  return readCompressed(join(dirname(pathOf(page)), page, `${name}.js.gz`))
+}
+
+async function readCompressed(path: string): Promise<Buffer> {
+  return await promisify(gunzip)(await readFile(path))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION in an app's bundle, which has skein's code but not its pages */

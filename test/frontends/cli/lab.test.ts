@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { runInNewContext } from 'node:vm'
-import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
 import t from 'tap'
 
@@ -35,9 +34,9 @@ t.test('skein/raft/core bundles for a browser and runs without the globals of No
 })
 
 t.test('all pages together are at most 150 KB compressed', async (t) => {
-  const pages = readdirSync(published).filter((name) => name.endsWith('.html'))
-  t.ok(pages.includes('raft-lab.html'))
-  t.ok(pages.reduce((bytes, name) => bytes + gzipSync(readFileSync(join(published, name))).length, 0) <= 150_000)
+  const pages = readdirSync(published).filter((name) => name.endsWith('.html.gz'))
+  t.ok(pages.includes('raft-lab.html.gz'))
+  t.ok(pages.reduce((bytes, name) => bytes + readFileSync(join(published, name)).length, 0) <= 150_000)
 })
 
 t.test('skein lab serves only its page, refuses a taken port, and stops at Ctrl-C', { timeout: 60_000 }, async (t) => {
