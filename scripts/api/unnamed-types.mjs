@@ -16,7 +16,7 @@ const helpers = [
 ]
 
 /** Internals that show through the API. Users write neither these nor their parts. The model's `Node` is not the exported one. */
-const internals = ['EngineStore', 'ParsedStack', 'Diagnostics', 'Access', 'Node']
+const internals = ['EngineStore', 'Access', 'Node']
 
 /** One line for each type that needs an export. */
 export function unnamedTypes(program) {

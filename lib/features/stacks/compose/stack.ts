@@ -9,6 +9,7 @@ import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { StackNetwork, StackPath } from '../../../model/stacks/loaded-stack.js'
+import type { Note } from '../../../model/stacks/note.js'
 import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { pathTo } from '../../../model/validate.js'
@@ -48,6 +49,29 @@ export interface ServiceContext {
   readonly env: Environment
 }
 
+/** What `parseStack` has found in a stack file. */
+export interface ParseStackResult {
+  /** The specs of the stack's services. */
+  readonly services: readonly ServiceSpec[]
+  /** The images to build, for the services with a `build` key. */
+  readonly builds: readonly StackBuild[]
+  /** The secrets that a deploy creates. */
+  readonly secrets: readonly DesiredPayload[]
+  /** The configs that a deploy creates. */
+  readonly configs: readonly DesiredPayload[]
+  /** The networks that a deploy creates. */
+  readonly networks: readonly StackNetwork[]
+  /** The file's errors and warnings. Parsing continues after an error, so that all are reported at once. */
+  readonly findings: {
+    /** Errors that make the file invalid. */
+    readonly problems: Note[]
+    /** Keys of the Compose specification that skein does not carry out. */
+    readonly notHonoured: Note[]
+    /** Valid but possibly surprising input. */
+    readonly warnings: Note[]
+  }
+}
+
 export interface ParsedStack {
   readonly name: string
   /** The merged files. Undefined if they cannot be parsed. */
@@ -81,15 +105,7 @@ export interface ParsedStack {
  * const { services, findings } = parseStack('services: { web: { image: nginx } }', { stack: 'shop', dir: '/srv/shop', env: {} })
  * console.log(findings.problems.length === 0 ? services : findings.problems)
  */
-export function parseStack(
-  text: string,
-  context: ServiceContext,
-): Omit<
-  ParsedStack,
-  'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'externalRouting' | 'leftOut' | 'lines' | 'diagnostics'
-> & {
-  readonly findings: Omit<Diagnostics, 'budget'>
-} {
+export function parseStack(text: string, context: ServiceContext): ParseStackResult {
   warnOfUnknownOptions('parseStack', context, ['stack', 'dir', 'env'])
   const { stack, dir, env } = context
   const contents = new ReferencedFiles()

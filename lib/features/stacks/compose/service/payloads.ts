@@ -6,7 +6,7 @@
 import { checkPayloadName, type PayloadKind } from '../../../../model/data/payload.js'
 import { checkLabels } from '../../../../model/nodes/check-node.js'
 import type { ConfigUse, SecretUse } from '../../../../model/spec/service.js'
-import type { Place } from '../../../../model/stacks/note.js'
+import type { Note, Place } from '../../../../model/stacks/note.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
 import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
@@ -24,7 +24,7 @@ export interface DesiredPayload {
   readonly labels: Readonly<Record<string, string>>
   readonly from: { readonly type: 'file'; readonly path: string } | { readonly type: 'text'; readonly text: string }
   /** The location of the key that gives the data, for error messages. */
-  readonly at: Place
+  readonly at: Pick<Note, 'path' | 'line'>
 }
 
 type Context = Pick<FileContext, 'stack' | 'variables' | 'lines' | 'home'>
