@@ -75,7 +75,10 @@ export interface ResultOptions {
   readonly signal?: AbortSignal | undefined
   /** Ends the wait with ERR_SKEIN_TIMEOUT. Default: no limit. */
   readonly deadlineMs?: number | undefined
-  /** The same as `deadlineMs`. It takes precedence if both are set. */
+  /**
+   * The same as `deadlineMs`. It takes precedence if both are set.
+   * @deprecated Use `deadlineMs`.
+   */
   readonly timeoutMs?: number | undefined
 }
 
@@ -243,7 +246,7 @@ export interface Queue<Data = unknown, Result = unknown> {
    *
    * const reports = createQueue<{ month: string }, string>(cluster, 'reports')
    * const { id } = await reports.add({ month: '2026-12' })
-   * console.log(await reports.result(id, { timeoutMs: 60_000 }))
+   * console.log(await reports.result(id, { deadlineMs: 60_000 }))
    */
   result(id: string, o?: ResultOptions): Promise<Result>
   /**

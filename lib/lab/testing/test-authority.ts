@@ -19,7 +19,10 @@ import {
   trustOf,
 } from '../../protocol/security/index.js'
 
-/** A certificate authority for tests. It issues the certificates with which peers authenticate, for any identity and any time. */
+/**
+ * A certificate authority for tests. It issues the certificates with which peers authenticate, for any identity and any time.
+ * @advanced Use `testTransport`, which issues the certificates that its tests need.
+ */
 export class TestAuthority {
   readonly cluster: string
   /** The cluster's key for encrypting stored secrets. */

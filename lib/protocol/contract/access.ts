@@ -31,7 +31,10 @@ export interface AccessKey extends Meta {
 export interface NewAccessKey extends AccessKey {
   /** The string for `connect()` and `--connect`. It cannot be shown again. */
   readonly key: string
-  /** Set if the key grants more access than its role suggests. */
+  /**
+   * Set if the key grants more access than its role suggests.
+   * @deprecated Pass `onWarning` to `access.create`, which receives the same text.
+   */
   readonly warning?: string
 }
 

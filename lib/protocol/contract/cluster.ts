@@ -85,7 +85,10 @@ export interface Cluster extends Topics, Coordination {
   readonly networks: Networks
   /** Builds images, and resolves their tags. */
   readonly images: Images
-  /** Content that is distributed to the nodes, such as the files of a service. */
+  /**
+   * Content that is distributed to the nodes, such as the files of a service.
+   * @advanced Set `task.files` or a mount of type `files`. `services.create`, `update` and `ensure` then upload the files.
+   */
   readonly blobs: Blobs
   /** The cluster's logins to image registries. */
   readonly registries: Registries
@@ -129,12 +132,15 @@ export interface Cluster extends Topics, Coordination {
   /**
    * Yields the progress of several goals, using one watch, until each is reached or has failed. A failed goal is yielded as
    * `failed` and does not affect the others.
+   * @advanced Use `services.wait` for several services. Use this to iterate over the progress of goals of different kinds.
    * @throws ERR_SKEIN_ABORTED
    */
   follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
   /**
    * Waits until each of several goals is reached or has failed, so that one failure does not hide another. Outcomes are in the
    * order of the goals.
+   * @advanced Pass `wait: true` to the call that makes the change, or use `services.wait`. Use this to wait for goals of
+   *   different kinds together.
    * @example
    * const node = await cluster.nodes.drain('w1')
    * await cluster.waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }])

@@ -30,7 +30,10 @@ export interface NamespaceDetail extends Namespace {
   readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
   /** From `create` only: what earlier namespaces of this name have left on the nodes. The new namespace gets none of it. */
   readonly earlier?: readonly EarlierData[]
-  /** From `create` only, if the cluster runs containers and `blockMetadata` was left out. */
+  /**
+   * From `create` only, if the cluster runs containers and `blockMetadata` was left out.
+   * @deprecated Pass `onWarning` to `namespaces.create`, which receives the same text.
+   */
   readonly warning?: string
 }
 

@@ -109,6 +109,7 @@ export interface Services extends ServiceRollouts {
   /**
    * Uploads what `task.files` and the mounts of type `files` name on this machine, and returns the spec with their digests. Every
    * call that writes a spec does so by itself, outside its deadline. Call this first to show the progress.
+   * @advanced Use `services.create`, `update` or `ensure`, which upload the files themselves.
    * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC (a missing folder, a link that leads outside it), ERR_SKEIN_STORAGE
    * @example
    * const spec = { name: 'api', task: { files: './api', command: ['node', 'server.mjs'] } }
@@ -155,7 +156,12 @@ export interface Services extends ServiceRollouts {
    * await cluster.services.update('web', (spec) => ({ ...spec, task: { ...spec.task, image: 'nginx:1.29' } }), { wait: true })
    */
   update(ref: ServiceRef, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
-  /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
+  /**
+   * Writes the spec only if the service still has this version.
+   * @advanced Use `services.update`, which reads the version and retries after a conflict. Use this if a conflict must fail, or
+   *   for the options `takeFrom` and `acceptMissingImage`.
+   * @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current`
+   */
   replace(ref: ServiceRef, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
   /**
    * Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes.
@@ -185,13 +191,20 @@ export interface Services extends ServiceRollouts {
   /**
    * Pauses the service's traffic: every node's proxy queues new requests and connections for `forMs`. The default and maximum is
    * 30,000.
+   * @advanced Use `services.update` for a deploy, which needs no manual hold. Use this to queue requests during short maintenance
+   *   of your own.
    */
   hold(ref: ServiceRef, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
-  /** Resumes traffic that `hold` has paused. */
+  /**
+   * Resumes traffic that `hold` has paused.
+   * @advanced It is needed only after `services.hold`, which also expires by itself.
+   */
   release(ref: ServiceRef, o?: Call): Promise<Hold>
   /**
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
-   * `Cluster.follow` does the same for several services at once. To wait without iterating, use `wait`.
+   * `Cluster.follow` does the same for several services at once.
+   * @advanced Pass `wait: true` to the call that changes the service, or use `services.wait`, whose `onProgress` reports the
+   *   progress.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED (a task cannot start,
    *   as with a missing image), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_NOT_CONVERGED after `deadlineMs`,
    *   ERR_SKEIN_ABORTED

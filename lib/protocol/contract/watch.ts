@@ -182,7 +182,10 @@ export interface FollowOptions extends WarningOptions {
   readonly signal?: AbortSignal | undefined
   /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
   readonly deadlineMs?: number | undefined
-  /** The same as `deadlineMs`. It takes precedence if both are set. */
+  /**
+   * The same as `deadlineMs`. It takes precedence if both are set.
+   * @deprecated Use `deadlineMs`.
+   */
   readonly timeoutMs?: number | undefined
   /**
    * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's

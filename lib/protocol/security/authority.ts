@@ -46,7 +46,10 @@ const revokedRetained = 16
 /** Number of retired roots kept. A member that missed at most this many rotations can still renew. */
 const retiredRetained = 4
 
-/** What an authority needs besides the record. */
+/**
+ * What an authority needs besides the record.
+ * @advanced Use `testTransport`. Only `TestAuthority` needs this type.
+ */
 export interface AuthorityWorld {
   readonly cluster: string
   /** Encrypts the secrets in the record. */

@@ -69,7 +69,10 @@ const NO_RESPONSES: readonly Message[] = Object.freeze([])
 /** The optional fields of a message. Omitted fields default to zero or empty. */
 export type MessageFields = Partial<Omit<Message, 'type' | 'from' | 'to' | 'term'>>
 
-/** The one place where messages are made. */
+/**
+ * The one place where messages are made.
+ * @advanced Use `RawNode`, which makes the messages to send. Use this to decode messages in your own transport, or in tests.
+ */
 export function makeMessage(type: MessageType, from: RaftId, to: RaftId, term: number, fields: MessageFields = {}): Message {
   return {
     type,

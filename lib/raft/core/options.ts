@@ -86,6 +86,7 @@ const MIB = 1024 * 1024
 
 /**
  * Checks the options, and fills in their defaults.
+ * @advanced Pass the options to `RawNode`, which checks them and applies the defaults.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option
  */
 export function resolveRaftOptions(options: RaftOptions): ResolvedRaftOptions {

@@ -62,7 +62,10 @@ function readPosition(context: Uint8Array | null): number {
   return numberAt(context, 0)
 }
 
-/** The number of the heartbeat that is answered; 0 if it had none. */
+/**
+ * The number of the heartbeat that is answered; 0 if it had none.
+ * @advanced Use `RawNode`, which numbers heartbeats and matches their responses itself.
+ */
 export function beatOf(context: Uint8Array | null): number {
   return numberAt(context, 8)
 }

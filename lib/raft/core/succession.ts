@@ -17,6 +17,8 @@ export type SuccessionCore = Pick<RawNode, 'basicStatus' | 'status' | 'forgetLea
  * therefore cannot depose a healthy leader, and follows it again at the next heartbeat.
  *
  * A peer with `votePromise` keeps its leader and waits. Evidence at one end of a link cannot end a lease at the other end.
+ * @advanced Use `RawNode` alone, which elects a new leader after an election timeout. Add this if your transport can tell that
+ *   the leader's process has exited.
  */
 export class Succession {
   readonly #node: SuccessionCore

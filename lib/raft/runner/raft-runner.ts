@@ -23,6 +23,7 @@ const debug = createDebug('skein:raft')
 
 /**
  * Runs one raft peer: stores its log, exchanges messages and applies committed commands.
+ * @advanced Use `Raft`. Use this for a state machine that works on bytes or has its own storage.
  * @see Ongaro 2014 §3, §5, §6.4, §10.2.1 (the leader's disk write runs beside replication)
  */
 export class RaftRunner implements AsyncDisposable {

@@ -23,7 +23,10 @@ export interface SnapshotMark extends SnapshotMeta {
   readonly kind: 'taken' | 'installed'
 }
 
-/** One write to the log. Its parts take effect in this order: `snapshot`, `entries`, `hardState`. */
+/**
+ * One write to the log. Its parts take effect in this order: `snapshot`, `entries`, `hardState`.
+ * @advanced Use `Raft`, which manages its own log.
+ */
 export interface WalBatch {
   /** Records a snapshot whose file is already durable. */
   readonly snapshot?: SnapshotMark

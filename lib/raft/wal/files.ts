@@ -9,7 +9,10 @@ import { syncDirectory } from '../../base/storage/atomic-file.js'
 import { rename, unlink } from '../../base/storage/busy-files.js'
 import { lockDir } from './lock.js'
 
-/** One open file. Positions and sizes in bytes. */
+/**
+ * One open file. Positions and sizes in bytes.
+ * @advanced Use `Raft`, which manages its own log.
+ */
 export interface WalFile {
   /** Writes all of `bytes`, which may be reused once the call resolves. The data is durable only after `sync`. */
   write(bytes: Uint8Array, position: number): Promise<void>
@@ -29,7 +32,10 @@ export interface WalFile {
   close(): Promise<void>
 }
 
-/** The file operations that the write-ahead log needs. Replace them to inject faults of a disk. */
+/**
+ * The file operations that the write-ahead log needs. Replace them to inject faults of a disk.
+ * @advanced Use `Raft`, which manages its own log.
+ */
 export interface WalFiles {
   /** Creates the directory and those above it, durably; nothing happens when it is there. */
   makeDir(dir: string): Promise<void>
@@ -52,7 +58,10 @@ export interface WalFiles {
   syncDir(dir: string): Promise<void>
 }
 
-/** The disk, through node:fs. */
+/**
+ * The disk, through node:fs.
+ * @advanced Use `Raft`, which uses these operations by default. Wrap them to inject disk faults.
+ */
 export const nodeFiles: WalFiles = {
   makeDir: (dir) => makeDirs(dir, syncDirectory),
   lock: lockDir,

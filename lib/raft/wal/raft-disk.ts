@@ -32,7 +32,10 @@ export interface RaftDiskOpened {
   readonly repaired: Repair | undefined
 }
 
-/** The log and the snapshots of one Raft peer, in a directory. */
+/**
+ * The log and the snapshots of one Raft peer, in a directory.
+ * @advanced Use `Raft`, which opens its log in `dir`. Use this to store the log for your own runner around `RawNode`.
+ */
 export class RaftDisk {
   readonly #wal: Wal
   readonly #snapshots: SnapshotStore

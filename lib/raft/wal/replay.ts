@@ -7,7 +7,10 @@ import { assert } from '../../base/assert.js'
 import type { Entry, HardState } from '../core/state.js'
 import type { SnapshotMark, WalBatch } from './batch.js'
 
-/** The log's contents after replay. `entries` follow `snapshot` without a gap. */
+/**
+ * The log's contents after replay. `entries` follow `snapshot` without a gap.
+ * @advanced Use `Raft`, which manages its own log.
+ */
 export interface WalContents {
   /** Undefined only when nothing was ever written. */
   readonly hardState: HardState | undefined

@@ -13,7 +13,10 @@ import { openFailure, type Repair, recoverWal, type SegmentFound, storageFailure
 import { type WalContents, WalHead } from './replay.js'
 import { createSegment, WalSegment } from './segment.js'
 
-/** The location, the owner and the tuning of a write-ahead log. */
+/**
+ * The location, the owner and the tuning of a write-ahead log.
+ * @advanced Use `Raft`, which manages its own log.
+ */
 export interface WalOptions {
   /** Holds nothing but the log; created when missing. */
   readonly dir: string
@@ -37,7 +40,10 @@ export interface WalOpened {
   readonly repaired: Repair | undefined
 }
 
-/** Counts of what the write-ahead log has written, and of its segments. */
+/**
+ * Counts of what the write-ahead log has written, and of its segments.
+ * @advanced Use `Raft.metrics()`, which reports the log's writes and segments.
+ */
 export interface WalMetrics {
   /** Records written since the log was opened, each with one sync. */
   readonly appends: number

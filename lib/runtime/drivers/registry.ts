@@ -3,7 +3,10 @@ import { type Abilities, abilitiesOf } from '../../model/nodes/driver-abilities.
 import { declarationsOf } from './declaration.js'
 import type { RuntimeDriver } from './driver.js'
 
-/** The runtime drivers of one peer, by name. */
+/**
+ * The runtime drivers of one peer, by name.
+ * @advanced Pass your drivers to `createPeer` in the option `drivers`.
+ */
 export class DriverRegistry {
   readonly #drivers = new Map<string, RuntimeDriver>()
 

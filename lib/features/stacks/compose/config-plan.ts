@@ -15,6 +15,7 @@ export interface ConfigPlan<Current> {
 
 /**
  * Compares the cluster's configs with those that a stack file defines.
+ * @advanced Use `stacks.plan` to see what a deploy would change, and `stacks.deploy` to apply it.
  * @param current The cluster's configs, at least those with the desired names.
  */
 export function configPlan<Current extends StackConfig>(

@@ -27,6 +27,7 @@ export interface DeployPlan<Current> {
 /**
  * Compares a stack's current services with the desired ones. Specs are compared after resolving, so explicit defaults and the
  * order of unordered lists make no difference. If the file omits `replicas`, the current count stays.
+ * @advanced Use `stacks.plan` to see what a deploy would change, and `stacks.deploy` to apply it.
  * @param current The cluster's services, at least those of the stack.
  */
 export function deployPlan<Current extends { readonly name: string; readonly spec: ServiceSpec }>(

@@ -1,4 +1,8 @@
-/** The candidate a mistyped word most likely meant, or undefined when none is near enough to be worth suggesting. */
+/**
+ * The candidate a mistyped word most likely meant, or undefined when none is near enough to be worth suggesting.
+ * @deprecated Use the errors of `loadStack` or `parseStack`, which already suggest the nearest key. For other words, use a
+ *   package for edit distances.
+ */
 export function nearest(word: string, candidates: Iterable<string>): string | undefined {
   const typed = word.toLowerCase()
   let best: string | undefined

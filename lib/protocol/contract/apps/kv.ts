@@ -115,7 +115,11 @@ export interface KV {
    * console.log(settings?.theme)
    */
   getJson<T = unknown>(key: string, o?: Call & { readonly stale?: boolean | undefined }): Promise<T | undefined>
-  /** Like `get`, but also gives a version to watch from, whether or not the key exists. */
+  /**
+   * Like `get`, but also gives a version to watch from, whether or not the key exists.
+   * @advanced Use `kv.getText` or `kv.getJson` for a value, and `kv.get` for its version. Use this for a key's expiry, or to
+   *   watch a key that may not exist yet.
+   */
   read(key: string, o?: Call): Promise<KeyReading>
   /**
    * Sets a key, and resolves with its new version once a majority of managers has it. Text is stored as UTF-8.
