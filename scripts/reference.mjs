@@ -3,6 +3,7 @@
 // --check: writes nothing, and fails if a page is stale. Both ways fail on a gap in the doc comments or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { gapsOfMarks } from './reference/advanced.mjs'
 import { apiPages } from './reference/api-pages.mjs'
 import { mainCalls } from './reference/areas.mjs'
 import { catalogue } from './reference/catalogue.mjs'
@@ -18,7 +19,12 @@ const dir = join(root, 'docs', 'reference')
 const program = openProgram()
 const items = catalogue(program)
 const all = [...items.values()]
-const problems = [...missingDescriptions(all), ...gapsOfCalls(all, mainCalls), ...exampleProblems(program, items)]
+const problems = [
+  ...missingDescriptions(all),
+  ...gapsOfCalls(all, mainCalls),
+  ...gapsOfMarks(all),
+  ...exampleProblems(program, items),
+]
 const complain = (problem) => problems.push(problem)
 const pages = new Map([
   ...apiPages(program, items, complain),

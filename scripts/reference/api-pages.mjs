@@ -1,11 +1,13 @@
-// The index of the API, and one page for each area.
+// The index of the API, one page for each area, and the page of what is advanced or deprecated.
 import ts from 'typescript'
+import { advancedPage, markedMembersOf, markOf } from './advanced.mjs'
 import { callsWithExample } from './areas.mjs'
 import { allAreas, referencesIn } from './catalogue.mjs'
 import { codeOf } from './examples.mjs'
-import { generatedNote, linkTo, pageOf, prose, table } from './markdown.mjs'
+import { generatedNote, hrefOf, linkTo, pageOf, prose, table } from './markdown.mjs'
 import { innerMembersOf, membersOf, nameOf } from './members.mjs'
 import { commentOf, entries } from './program.mjs'
+import { twinsSection } from './twins.mjs'
 
 const tagTitles = {
   throws: 'Throws',
@@ -13,8 +15,9 @@ const tagTitles = {
   returns: 'Returns',
   see: 'See',
   since: 'Since',
-  deprecated: 'Deprecated',
 }
+
+const advancedTitle = 'Advanced and deprecated API'
 
 /** Pairs of a path below docs/reference and a text. */
 export function apiPages(program, items, complain) {
@@ -23,12 +26,14 @@ export function apiPages(program, items, complain) {
     const from = `api/${area.page}.md`
     const page = { checker: program.getTypeChecker(), items, from, examples }
     const own = [...items.values()].filter((item) => item.area === area).sort(inOrderOf(area))
-    const intro = `This page describes ${area.roots ? 'a part of ' : ''}\`${area.entry}\`. The [index](../api.md) lists all exports.`
+    const intro = `This page describes ${area.roots ? 'a part of ' : ''}\`${area.entry}\`. The [index](../api.md) lists all pages.`
     const contents = own.filter(({ exports }) => exports.length > 0).map((item) => linkTo(item, item.name, from))
     return [from, pageOf([`# ${area.title}`, generatedNote, intro, contents.join(', '), own.map((item) => section(item, page))])]
   })
+  const from = `api/${advancedPage}.md`
+  pages.push([from, advancedPageOf({ checker: program.getTypeChecker(), items, from, examples })])
   for (const name of callsWithExample) if (!examples.has(name)) complain(`${name} has no @example`)
-  return [['api.md', indexPage([...items.values()], examples)], ...pages]
+  return [['api.md', indexPage([...items.values()], examples, complain)], ...pages]
 }
 
 /** The names at which the area begins, then the exported values, the exported types, and the rest. */
@@ -40,13 +45,71 @@ function inOrderOf({ roots = [] }) {
   return (a, b) => rank(a) - rank(b) || a.heading.split(' ')[1].localeCompare(b.heading.split(' ')[1], 'en')
 }
 
-function indexPage(items, examples) {
+/** For each entry: the tagged members, the tagged exports, and then the types that only they use. */
+function advancedPageOf(page) {
+  const all = [...page.items.values()]
+  const groups = [...entries.keys()].map((entry) => {
+    const own = all.filter(({ area }) => area.entry === entry).sort(inOrderOf({}))
+    const members = own.flatMap((owner) => markedMembersOf(owner).map((member) => ({ ...member, owner })))
+    const moved = own.filter(({ area }) => area.page === advancedPage)
+    const tagged = moved.filter(({ declarations }) => markOf(declarations) !== undefined)
+    const rows = [...members, ...tagged].map((each) => {
+      const { name, text } = markOf(each.declarations)
+      return [linkToMarked(each, page.from), name, prose(text, page.from)]
+    })
+    if (rows.length + moved.length === 0) return []
+    return [
+      `## ${entry}`,
+      rows.length > 0 && table(['name', 'status', 'what to use instead'], rows),
+      members.map((member) => memberSection(member, page)),
+      [...tagged, ...moved.filter((item) => !tagged.includes(item))].map((item) => section(item, page, '###')),
+    ]
+  })
+  return pageOf([
+    `# ${advancedTitle}`,
+    generatedNote,
+    'Most programs need nothing on this page. The [other pages](../api.md) describe the usual way to do each job.',
+    '- **Advanced** items are fully supported. They give more control than the usual way, and take more work to use correctly.\n' +
+      '- **Deprecated** items [keep working](../stability.md#compatibility-guarantees), but new code should not use them.',
+    'The types that only these items use are also described here.',
+    groups,
+  ])
+}
+
+function memberSection({ name, declarations, owner }, page) {
+  return [
+    `### ${name}`,
+    advice({ declarations }, page),
+    declared(name, locationOf(name), declarations, page),
+    `A member of ${linkTo(owner, owner.name, page.from)}.`,
+  ]
+}
+
+/** Says why something is on the advanced page, and what to use instead. */
+function advice({ declarations, neededBy }, { from }) {
+  const mark = markOf(declarations)
+  if (mark !== undefined)
+    return `**${mark.name === 'advanced' ? 'Advanced' : 'Deprecated'}.** ${prose(mark.text, from).replace(/\s+/g, ' ')}`
+  return neededBy && `Needed only with ${neededBy.map((each) => linkToMarked(each, from)).join(', ')}.`
+}
+
+function linkToMarked(marked, from) {
+  return linkTo(marked.owner === undefined ? marked : locationOf(marked.name), marked.name, from)
+}
+
+/** Where a tagged member is described. */
+function locationOf(path) {
+  return { area: { page: advancedPage }, heading: path }
+}
+
+function indexPage(items, examples, complain) {
   const pages = allAreas.map(({ page, title, entry }) => {
     const calls = [...examples].filter(([, { area }]) => area.page === page).map(([name, item]) => linkTo(item, name, 'api.md'))
     return [`[${title}](api/${page}.md)`, `\`${entry}\``, calls.join(', ')]
   })
   const exportsOf = (entry) =>
     items
+      .filter(({ area }) => area.page !== advancedPage)
       .flatMap((item) => item.exports.filter((each) => each.entry === entry).map(({ name }) => ({ name, item })))
       .sort((a, b) => a.name.localeCompare(b.name, 'en'))
       .map(({ name, item }) => linkTo(item, name, 'api.md'))
@@ -60,32 +123,38 @@ function indexPage(items, examples) {
     '"Since" names the release that added a call or field. Until a cluster has reached that release\'s ' +
       '[feature level](../guides/upgrade.md#feature-levels), the call can be rejected, and the field can be absent.',
     table(['page', 'import from', 'calls with an example'], pages),
+    'These pages and the lists below show one way to do each job. ' +
+      `[${advancedTitle}](api/${advancedPage}.md) has the remaining exports and members, each with what to use instead.`,
+    twinsSection(items, complain),
     [...entries.keys()].map((entry) => [`## Exports of ${entry}`, exportsOf(entry).join(',\n')]),
   ])
 }
 
-function section(item, page) {
+function section(item, page, level = '##') {
   const { name, kind, heading, declarations, exports } = item
   const as = (each) => `\`${each.entry}\`${each.name === name ? '' : ` as \`${each.name}\``}`
   const origin = exports.length > 0 ? `Exported by ${exports.map(as).join(' and ')}.` : 'Not exported by name.'
-  if (kind !== 'interface' && kind !== 'class') return [`## ${heading}`, declared(name, item, declarations, page), origin]
+  const head = [`${level} ${heading}`, advice(item, page)]
+  if (kind !== 'interface' && kind !== 'class') return [head, declared(name, item, declarations, page), origin]
 
-  const members = membersOf(declarations)
+  const marked = markedMembersOf(item)
+  const members = membersOf(declarations).filter((member) => !marked.some((each) => each.declarations.includes(member)))
   const bases = declarations.flatMap((each) => each.heritageClauses ?? []).flatMap(({ types }) => types)
   const parameters = declarations[0].typeParameters?.map((each) => typeText(each, page))
   const rows = name === 'ErrorDetail' ? [] : members.filter((each) => !isCall(each)).flatMap((each) => rowsOf(each, '', page))
   const calls = [...new Set(members.filter(isCall).map(nameOf))].map((call) => {
     const overloads = members.filter((each) => nameOf(each) === call)
     const path = `${name}.${call}`
-    return [`### ${path}`, declared(path, { area: item.area, heading: path }, overloads, page)]
+    return [`${level}# ${path}`, declared(path, { area: item.area, heading: path }, overloads, page)]
   })
   return [
-    `## ${heading}`,
+    head,
     declarations.map((each) => described(name, item, each, page)),
     [
       origin,
       parameters && `Type parameters: ${parameters.join(', ')}.`,
       bases.length > 0 && `Has all members of ${bases.map((each) => typeText(each, page)).join(', ')}.`,
+      marked.length > 0 && `Also has [advanced or deprecated members](${hrefOf(locationOf(marked[0].name), page.from)}).`,
     ]
       .filter(Boolean)
       .join(' '),

@@ -58,7 +58,7 @@ export const mainCalls = `
   createPeer connect makeFoundingToken isSkeinError writeBackup restoreBackup Peer.stop Peer.onLeader
   Cluster.watch Cluster.events Cluster.invite Nodes.list Nodes.drain Secrets.create
   Services.create Services.ensure Services.get Services.list Services.update Services.scale Services.remove
-  Services.converge Services.logs Tasks.list Tasks.exec Jobs.run Stacks.deploy Stacks.remove
+  Services.wait Services.logs Tasks.list Tasks.exec Jobs.run Stacks.deploy Stacks.remove
   KV.get KV.put KV.delete KV.list KV.watch KV.transaction KV.increment
   Locks.acquire Locks.with Coordination.singleton Coordination.cron Topics.broadcast Topics.subscribe Replication.replicate
   createQueue Queue.add Queue.addMany Queue.work Queue.result Queue.schedule

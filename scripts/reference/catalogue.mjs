@@ -1,5 +1,6 @@
 // Finds all that the entries export or refer to, and gives each a page and a heading.
 import ts from 'typescript'
+import { advancedItems, advancedPage } from './advanced.mjs'
 import { areas, titles } from './areas.mjs'
 import { entries, isOurs, nodesIn } from './program.mjs'
 
@@ -11,7 +12,10 @@ const kinds = new Map([
   [ts.SyntaxKind.VariableDeclaration, 'const'],
 ])
 
-/** Items by their symbol: `{ name, kind, declarations, exports: [{ entry, name }], area, heading }`. */
+/**
+ * Items by their symbol: `{ name, kind, declarations, exports: [{ entry, name }], area, heading }`.
+ * An item of the advanced page also has `neededBy`, the tagged exports and members that lead to it.
+ */
 export function catalogue(program) {
   const checker = program.getTypeChecker()
   const items = new Map()
@@ -24,14 +28,19 @@ export function catalogue(program) {
     for (const symbol of checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file))))
       itemOf(targetOf(checker, symbol), symbol.name).exports.push({ entry, name: symbol.name })
 
-  // A map's loop also visits what is added to it. A class that is not exported is an inner part, whatever refers to it.
-  for (const item of items.values())
-    item.uses = item.declarations
+  // A class that is not exported is an inner part, whatever refers to it.
+  const usesOf = (declarations, skipped = []) =>
+    declarations
       .flatMap((declaration) => referencesIn(checker, declaration))
+      .filter(({ node }) => !ts.findAncestor(node, (each) => skipped.includes(each)))
       .filter(({ symbol }) => items.has(symbol) || !(symbol.flags & ts.SymbolFlags.Class))
       .map(({ symbol }) => itemOf(symbol))
+  // A map's loop also visits what is added to it.
+  for (const item of items.values()) item.uses = usesOf(item.declarations)
 
   assignAreas([...items.values()])
+  for (const [item, neededBy] of advancedItems([...items.values()], usesOf))
+    Object.assign(item, { neededBy, area: { page: advancedPage, entry: item.area.entry } })
   const headings = []
   for (const item of items.values()) {
     const heading = `${item.kind} ${item.name}`

@@ -12,9 +12,13 @@ function anchorOf(heading) {
 }
 
 /** A link to an item of the catalogue. `from` is the path of a page below docs/reference. */
-export function linkTo({ area, heading }, text, from) {
+export function linkTo(item, text, from) {
+  return `[\`${text}\`](${hrefOf(item, from)})`
+}
+
+export function hrefOf({ area, heading }, from) {
   const page = `api/${area.page}.md`
-  return `[\`${text}\`](${page === from ? '' : posix.relative(posix.dirname(from), page)}#${anchorOf(heading)})`
+  return `${page === from ? '' : posix.relative(posix.dirname(from), page)}#${anchorOf(heading)}`
 }
 
 /** Turns the text of a comment into Markdown. Error codes and the paths of pages become links. */

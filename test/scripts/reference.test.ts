@@ -6,14 +6,19 @@ const load = (name: string) => import(new URL(`../../../scripts/reference/${name
 const [{ mainCalls }, { catalogue }, { gapsOfCalls, missingDescriptions }, { openProgram }] = await Promise.all(
   ['areas', 'catalogue', 'gaps', 'program'].map(load),
 )
+const [{ advancedItems, gapsOfMarks }, { apiPages }] = await Promise.all(['advanced', 'api-pages'].map(load))
 
+const program = openProgram()
+const catalogued = catalogue(program)
 /** One item for each public export. `mainCalls` names the most important calls, whose doc comments need more than a description. */
-const api = [...catalogue(openProgram()).values()]
+const api = [...catalogued.values()]
+const pages = new Map<string, string>(apiPages(program, catalogued, (problem: string) => t.fail(problem)))
 
 /** Catalogue items for the declarations in a text, as if `entry` exported them. */
 function itemsOf(text: string, entry = 'skein') {
   return ts.createSourceFile('sample.d.ts', text, ts.ScriptTarget.Latest, true).statements.map((declaration) => ({
     name: (declaration as ts.InterfaceDeclaration).name.text,
+    kind: ts.isClassDeclaration(declaration) ? 'class' : 'interface',
     declarations: [declaration],
     exports: [{ entry }],
     area: { entry },
@@ -75,4 +80,69 @@ t.test('a main call without an example or real error codes is reported', async (
     'Box.fill names ERR_SKEIN_BUZY, which is not an error code',
     'Box.gone is not part of the API',
   ])
+})
+
+t.test('advanced and deprecated items are only on their own page, with what to use instead', async (t) => {
+  const advanced = pages.get('api/advanced.md') ?? ''
+  const ordinary = [...pages].flatMap(([path, text]) => (path === 'api/advanced.md' ? [] : text)).join('\n')
+  for (const heading of ['class RaftRunner', 'function nearest', 'Services.converge', 'Cluster.blobs']) {
+    t.match(advanced, new RegExp(`^### ${heading}\n\n\\*\\*(Advanced|Deprecated)\\.\\*\\* \\w`, 'm'), heading)
+    t.notMatch(ordinary, new RegExp(`^#+ ${heading}$`, 'm'))
+  }
+  t.match(advanced, /^## skein\/queue\n[^#]+#[^#]+### ResultOptions\.timeoutMs\n\n\*\*Deprecated\.\*\* Use `deadlineMs`/m)
+  const [resultOptions] = /^## interface ResultOptions\n[\s\S]*?^## /m.exec(ordinary) ?? ['']
+  t.match(resultOptions, '`deadlineMs?`')
+  t.notMatch(resultOptions, '`timeoutMs?`', "a field leaves its type's table")
+  t.notMatch(pages.get('api.md'), 'advanced.md#', 'the index lists none of them')
+})
+
+t.test('a type moves to the advanced page only if nothing ordinary uses it', async (t) => {
+  const items = itemsOf(`
+    interface Box {
+      open(): Shared
+      /** @advanced Use open. */
+      force(tool: Tool): Shared
+    }
+    interface Tool { handle: Handle, maker: Maker }
+    interface Handle { tool: Tool }
+    interface Shared {}
+    declare class Maker {}
+    /** @deprecated Use Box. */
+    interface Crate { slat: Slat }
+    interface Slat {}
+    interface Shelf { crate: Crate }`)
+  const usesOf = (declarations: ts.Node[], skipped: ts.Node[]) => {
+    const text = skipped.reduce((rest, node) => rest.replace(node.getText(), ''), declarations[0]?.getText() ?? '')
+    return items.filter(({ name }) => text.includes(`: ${name}`))
+  }
+  const moved: Map<{ name: string }, { name: string }[]> = advancedItems(items, usesOf)
+  t.strictSame(Object.fromEntries([...moved].map(([item, users]) => [item.name, users.map(({ name }) => name)])), {
+    Crate: [],
+    Slat: ['Crate'],
+    Tool: ['Box.force'],
+    Handle: ['Box.force'],
+  })
+})
+
+t.test('a tag without advice, or inside an unnamed object type, is reported', async (t) => {
+  t.strictSame(gapsOfMarks(api), [])
+  const items = itemsOf(`
+    /** @advanced */
+    interface Box {
+      /** The lid. @deprecated */
+      lid: string
+      size: {
+        /** @deprecated Use width. */
+        breadth: number
+      }
+    }`)
+  t.strictSame(gapsOfMarks(items), [
+    'Box does not say in @advanced what to use instead',
+    'Box.lid does not say in @deprecated what to use instead',
+    'Box tags breadth inside an object type; give that type a name',
+  ])
+})
+
+t.test('the index links to every page of the API', async (t) => {
+  for (const path of pages.keys()) if (path !== 'api.md') t.match(pages.get('api.md'), `](${path})`)
 })
