@@ -199,14 +199,23 @@ export class PeerGossip implements AsyncDisposable {
   metrics(): Readonly<Record<string, number>> {
     const { sent, sentBytes, received, unsent, malformed, strange, overasked, overfull, unreadable } = this.#gossip.counters
     return {
+      /** Gossip messages sent. */
       skein_gossip_sent_total: sent,
+      /** Bytes of the gossip messages sent. */
       skein_gossip_sent_bytes_total: sentBytes,
+      /** Gossip messages received. */
       skein_gossip_received_total: received,
+      /** Gossip messages that could not be sent. */
       skein_gossip_unsent_total: unsent,
+      /** Received gossip messages that were malformed. */
       skein_gossip_malformed_total: malformed,
+      /** Messages for networks that this peer is not on. A few are normal after leaving one. */
       skein_gossip_strange_total: strange,
+      /** Requests that were ignored because a node exceeded 16 MiB or a few hundred requests in a second. */
       skein_gossip_overasked_total: overasked,
+      /** Nodes whose rows were dropped for exceeding 16 MiB. */
       skein_gossip_overfull_total: overfull,
+      /** Rows that are hidden because their value is malformed or from another version. */
       skein_gossip_unreadable_total: unreadable,
     }
   }

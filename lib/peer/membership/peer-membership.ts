@@ -171,17 +171,29 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
   metrics(): Readonly<Record<string, number>> {
     const { core, counters } = this.#runner
     return {
+      /** Members that this peer considers present, including itself. */
       skein_members: core.hereCount,
+      /** 0 when healthy. It is higher when this peer is slow, and so waits longer before it suspects others. */
       skein_swim_health_score: core.healthScore,
+      /** Membership packets sent as datagrams. */
       skein_swim_sent_datagrams_total: counters.sentDatagrams,
+      /** Probes that went over TCP, because datagrams do not arrive. */
       skein_swim_sent_over_links_total: counters.sentOverLinks,
+      /** Bytes of the membership packets sent. */
       skein_swim_sent_bytes_total: counters.sentBytes,
+      /** Membership packets received. */
       skein_swim_received_total: counters.received,
+      /** Bytes of the membership packets received. */
       skein_swim_received_bytes_total: counters.receivedBytes,
+      /** Membership packets that could not be sent. */
       skein_swim_unsent_total: counters.unsent,
+      /** Refuted claims that this peer has restarted. A copied directory or a malicious member causes them. */
       skein_swim_outbid_total: counters.outbid,
+      /** Received packets that were malformed or named the wrong sender. */
       skein_swim_dropped_total: counters.malformed + counters.impostors,
+      /** Requests for a full sync that were deferred under load. */
       skein_swim_syncs_left_total: core.leftOpen,
+      /** 1 if this peer uses no datagrams, otherwise 0. */
       skein_swim_stream_only: counters.isStreamOnly,
     }
   }

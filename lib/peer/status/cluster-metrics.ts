@@ -46,18 +46,27 @@ export function clusterMetrics(
   certificates: readonly RouteCertificate[],
 ): Metrics {
   return {
+    /** Nodes in each state. @labels state */
     skein_nodes: countBy(nodeStates, view.nodes(), ({ state }) => state),
+    /** Tasks in each observed state, including retained earlier attempts. @labels state */
     skein_tasks: countBy(taskStates, view.tasks(), ({ observed }) => observed),
+    /** Replicas that should run. @labels service */
     skein_service_desired_tasks: Object.fromEntries(services.map((each) => [qualifiedName(each, each.name), each.desired])),
+    /** Replicas that run. @labels service */
     skein_service_running_tasks: Object.fromEntries(services.map((each) => [qualifiedName(each, each.name), each.running])),
-    // 0 while there is no certificate, so that one alert on the time left covers that case too.
+    /**
+     * When the host's certificate expires. It is 0 while there is none, so that one alert on the time left covers that case too.
+     * @labels host
+     */
     skein_route_certificate_end_seconds: byHost(certificates, ({ notAfter }) => (notAfter?.getTime() ?? 0) / 1_000),
+    /** 0 while the host's certificate has a warning, otherwise 1. @labels host */
     skein_route_certificate_ok: byHost(certificates, ({ problem }) => Number(problem === undefined)),
   }
 }
 
 export function routedMetrics(view: StoreView): MetricValues {
   return {
+    /** 1 for each pair of nodes that cannot reach each other on a routed network. @labels network node other_node */
     skein_network_unreachable: view.routedNetworks().flatMap((network) =>
       brokenTunnelsOf(view, network.id).map(({ nodes: [node, other] }) => ({
         labels: { network: qualifiedName(network, network.name), node: node.name, other_node: other.name },

@@ -30,11 +30,11 @@ type ByPeer = Readonly<Record<string, number>>
 export interface RaftRunnerMetrics {
   /** 1 if this peer is the leader, otherwise 0. */
   readonly isLeader: number
-  /** 1 if this peer knows a leader, otherwise 0. */
+  /** 1 if this peer knows a leader, otherwise 0. A value of 0 for longer than an election is an outage. */
   readonly hasLeader: number
   /** The current Raft term. */
   readonly term: number
-  /** The index of the last entry that is known to be committed. */
+  /** The index of the last entry that is known to be committed, which means that a majority has it on disk. */
   readonly commitIndex: number
   /** The index of the last entry that this peer has applied. */
   readonly appliedIndex: number
@@ -46,7 +46,7 @@ export interface RaftRunnerMetrics {
   readonly learners: number
   /** Time since the last message from the leader; 0 on the leader itself or when no leader is known. */
   readonly leaderContactSeconds: number
-  /** How many times this peer has learned of a new leader. */
+  /** How many times this peer has learned of a new leader. More than one change an hour deserves a look. */
   readonly leaderChanges: number
   /** Elections and pre-votes that this peer started. */
   readonly campaigns: number
@@ -62,7 +62,7 @@ export interface RaftRunnerMetrics {
   readonly proposals: number
   /** Proposals that were committed. */
   readonly proposalsCommitted: number
-  /** Proposals that definitely did not take effect. */
+  /** Proposals that definitely had no effect: this peer was not the leader or was busy, or they were too large or aborted. */
   readonly proposalsRefused: number
   /** Proposals that ended with ERR_SKEIN_OUTCOME_UNKNOWN, because leadership was lost or the deadline passed. */
   readonly proposalsUnknown: number
@@ -88,7 +88,7 @@ export interface RaftRunnerMetrics {
   readonly bytesWritten: number
   /** The current number of log segment files. */
   readonly walSegments: number
-  /** Duration of each time slice that applied entries. */
+  /** Duration of each time slice that applied entries. A slice ends soon after 8 ms. */
   readonly applySeconds: Summary
   /** Entries that this peer has applied. */
   readonly entriesApplied: number
@@ -102,7 +102,7 @@ export interface RaftRunnerMetrics {
   readonly framesSent: number
   /** Raft messages sent to other peers. */
   readonly messagesSent: number
-  /** Frames that the transport did not take. */
+  /** Frames that the transport did not take, because the connection was missing or full. */
   readonly framesRefused: number
   /** Frames received from other peers. */
   readonly framesReceived: number
@@ -142,7 +142,10 @@ export interface RaftRunnerMetrics {
   readonly peerState: ByPeer
   /** The append messages that each member has not acknowledged yet. */
   readonly peerInflightMessages: ByPeer
-  /** Smoothed heartbeat round-trip time of the followers that responded in this term. */
+  /**
+   * The heartbeat round-trip time of the followers that responded in this term, as a moving average with weight 1/8. It includes
+   * both event loops, but no disk.
+   */
   readonly peerRoundTripSeconds: ByPeer
 }
 

@@ -27,7 +27,9 @@ export function serveMonitoring(listen: string, peer: MonitoredPeer): Promise<Ht
       const [metrics, unserved] = await Promise.all([peer.metrics(), peer.notServingReasons()])
       const text = prometheusText({
         ...metrics,
+        /** 1 if `/readyz` responds with 200, otherwise 0. */
         skein_ready: Number(peer.notReadyReasons().length === 0),
+        /** 1 if `/servingz` responds with 200, otherwise 0. */
         skein_serving: Number(unserved.length === 0),
       })
       response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
