@@ -1,5 +1,5 @@
 // Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md, errors.md and data-fates.md.
-// It also writes the table of feature levels in the upgrade guide.
+// It also writes the tables of cli.md and metrics.md, and the table of feature levels in the upgrade guide.
 // --check: writes nothing, and fails if a page is stale. Both ways fail on a gap in the doc comments or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
@@ -7,10 +7,12 @@ import { gapsOfMarks } from './reference/advanced.mjs'
 import { apiPages } from './reference/api-pages.mjs'
 import { mainCalls } from './reference/areas.mjs'
 import { catalogue } from './reference/catalogue.mjs'
+import { cliPage } from './reference/cli-page.mjs'
 import { errorsPage } from './reference/errors-page.mjs'
 import { exampleProblems } from './reference/examples.mjs'
 import { fatesPage } from './reference/fates-page.mjs'
 import { gapsOfCalls, missingDescriptions } from './reference/gaps.mjs'
+import { metricsPage } from './reference/metrics-page.mjs'
 import { openProgram, root } from './reference/program.mjs'
 import { specPage } from './reference/spec-page.mjs'
 import { upgradePage } from './reference/upgrade-page.mjs'
@@ -28,6 +30,8 @@ const problems = [
 const complain = (problem) => problems.push(problem)
 const pages = new Map([
   ...apiPages(program, items, complain),
+  ['cli.md', await cliPage(complain)],
+  ['metrics.md', metricsPage(all, complain)],
   ['spec.md', specPage(program, items, complain)],
   ['errors.md', errorsPage(items, complain)],
   ['data-fates.md', fatesPage(complain)],

@@ -1,54 +1,22 @@
 /**
- * Checks that the documentation matches the code (metrics, CLI commands, limits and file names), and follows its own rules on
+ * Checks that the documentation matches the code (exit codes, limits and file names), and follows its own rules on
  * length and release numbers. `page` reads a Markdown page under docs/.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Command } from 'commander'
 import t from 'tap'
 import { releaseVersion } from '../lib/base/version.js'
 import { sessionlessMs } from '../lib/control/dispatcher/node-liveness.js'
 import { exitCodes } from '../lib/frontends/cli/index.js'
-import { buildProgram } from '../lib/frontends/cli/program.js'
-import { createPeer } from '../lib/index.js'
 import { defaultClusterSettings } from '../lib/model/cluster.js'
 import { payloadBytesMax } from '../lib/model/data/payload.js'
 import { replicasMax } from '../lib/model/spec/mode.js'
 import { networksMax, networksOfClusterMax } from '../lib/model/traffic/network.js'
-import { raftMetricsOf } from '../lib/peer/status/raft-metrics.js'
 import { commandBytesMax } from '../lib/protocol/store/command-codec.js'
 import { keyBytesMax, valueBytesMax } from '../lib/protocol/store/resources/kv/ops.js'
-import type { RaftRunnerMetrics } from '../lib/raft/index.js'
 import { documents, page, read, root } from './documents.js'
-import { fakeDeps } from './frontends/cli/fake-deps.js'
 
-t.test('metrics.md lists exactly the existing metrics, with both names of each Raft metric', { timeout: 60_000 }, async (t) => {
-  const rows = [...page('reference/metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
-  const peer = await createPeer()
-  t.teardown(() => peer.stop())
-  const names = rows.map(([, one, other]) => other ?? one)
-  t.same(names.sort(), Object.keys(peer.metrics()).sort())
-  const raftNames = rows.filter(([, , other]) => other !== undefined).map(([, one]) => one as string)
-  const renamed = raftMetricsOf(Object.fromEntries(raftNames.map((name) => [name, 0])) as unknown as RaftRunnerMetrics)
-  const withoutTotal = (name: string) => name.replace(/_total$/, '')
-  t.same(
-    Object.keys(renamed).map(withoutTotal),
-    rows.flatMap(([, , other]) => (other === undefined ? [] : [withoutTotal(other)])),
-    'both names in a row refer to the same metric',
-  )
-})
-
-t.test('cli.md lists exactly the existing commands and exit codes', async (t) => {
-  const names = (command: Command, before: string): string[] => {
-    const own = command.commands.filter((each) => each.name() !== 'help')
-    const runs = own.length === 0 || before === 'skein lab'
-    return [...(runs ? [before] : []), ...own.flatMap((each) => names(each, `${before} ${each.name()}`))]
-  }
-  const existing = names(await buildProgram(fakeDeps(), () => undefined), 'skein')
-  const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z][a-z-]*)+)/gm)].map(
-    ([, command]) => command as string,
-  )
-  t.strictSame(documented.sort(), existing.sort())
+t.test('cli.md lists exactly the existing exit codes', async (t) => {
   const codes = [...page('reference/cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
   t.strictSame(codes, Object.values(exitCodes))
 })
