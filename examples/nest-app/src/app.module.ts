@@ -12,7 +12,7 @@ class InvoicesController {
   async bill(@Param('invoice', ParseIntPipe) invoice: number) {
     const job = await createQueue<number, string>(this.peer, 'invoices').add(invoice)
     // Without a deadline, this request would hold up a stop if no other instance takes the job.
-    return await job.result({ timeoutMs: 15_000 })
+    return await job.result({ deadlineMs: 15_000 })
   }
 }
 
