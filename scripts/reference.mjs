@@ -1,5 +1,5 @@
 // Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md, errors.md and data-fates.md.
-// It also writes the table of feature levels in the upgrade guide.
+// It also writes the table of feature levels in older-releases.md.
 // --check: writes nothing, and fails if a page is stale. Both ways fail on a gap in the doc comments or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
@@ -12,7 +12,7 @@ import { fatesPage } from './reference/fates-page.mjs'
 import { gapsOfCalls, missingDescriptions } from './reference/gaps.mjs'
 import { openProgram, root } from './reference/program.mjs'
 import { specPage } from './reference/spec-page.mjs'
-import { upgradePage } from './reference/upgrade-page.mjs'
+import { olderReleasesPage } from './reference/upgrade-page.mjs'
 
 const dir = join(root, 'docs', 'reference')
 const program = openProgram()
@@ -25,7 +25,7 @@ const pages = new Map([
   ['spec.md', specPage(program, items, complain)],
   ['errors.md', errorsPage(items, complain)],
   ['data-fates.md', fatesPage(complain)],
-  ['../guides/upgrade.md', upgradePage(complain)],
+  ['older-releases.md', olderReleasesPage(complain)],
 ])
 
 const present = existsSync(join(dir, 'api')) ? readdirSync(join(dir, 'api')).map((name) => `api/${name}`) : []

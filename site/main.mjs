@@ -20,7 +20,7 @@ if (modifiedMs('node_modules/.package-lock.json') < modifiedMs('package-lock.jso
 rmSync(pages, { recursive: true, force: true })
 collectPages(root, pages)
 mkdirSync(join(pages, 'public'))
-writeRedirects(join(pages, 'public'))
+writeRedirects(root, join(pages, 'public'))
 execFileSync(process.execPath, [join(root, 'dist/npm/cli.js'), 'lab', '--out', join(pages, 'public/raft-lab.html')])
 
 const { build } = await import('vitepress')

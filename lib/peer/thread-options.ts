@@ -5,7 +5,7 @@ import { invalidOption } from '../protocol/contract/call-options.js'
 export interface ThreadOptions {
   /**
    * Runs links, Raft, storage and the renewal of leases in a worker thread, so an app that blocks its event loop loses nothing.
-   * Handlers stay with the app. See docs/guides/my-app.md. Default false.
+   * Handlers stay with the app. See docs/guides/thread-mode.md. Default false.
    */
   readonly thread?: boolean | undefined
   /**

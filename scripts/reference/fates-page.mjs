@@ -8,7 +8,7 @@ const kinds = {
   database: 'such a VOLUME of a single replica, if it holds a database',
   inner: 'a VOLUME inside a named volume or a created path',
   anonymous: 'a volume without a name',
-  'compose-anonymous': 'the same in [Compose mode](../guides/from-swarm-or-compose.md#compose-mode)',
+  'compose-anonymous': 'the same in [Compose mode](../guides/compose-mode.md)',
   host: 'a writable path of the host, such as `/srv/media`',
   'read-only-host': 'a read-only path of the host',
   project: "a read-only file or folder in a Compose stack's project directory",
@@ -32,7 +32,7 @@ const sections = {
     'scale-down': 'a scale that removes this replica and keeps others',
   },
   Nodes: {
-    reboot: 'a graceful [shutdown](../guides/servers.md#rebooting-a-server) of the host',
+    reboot: 'a graceful [shutdown](../guides/patching.md#rebooting-a-server) of the host',
     drain: '`skein node drain`',
     move: '`skein node drain --move-volumes`',
     failover: 'the node dies, or is removed',
@@ -40,7 +40,7 @@ const sections = {
   'Removal and backups': {
     remove: 'the service is removed, pruned or renamed',
     purge: '`skein namespace rm --purge`',
-    snapshot: "a scheduled [snapshot](../guides/move-and-copy-data.md#volume-snapshots) of the service's data",
+    snapshot: "a scheduled [snapshot](../guides/volume-snapshots.md) of the service's data",
     backup: 'an [off-site backup](../guides/backup.md), and so a rebuild',
   },
 }
@@ -60,7 +60,7 @@ These tables say what each operation does to each kind of storage. skein decides
 | retired | It is kept for [a limited time](limits.md#history-and-tools), and can be [restored](../guides/task-data.md#restore-a-retired-volume). |
 | erased | It is deleted. |
 
-A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A container's own file system is erased, unless Compose mode [reuses the container](container-reuse.md).`
+A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A container's own file system is erased, unless Compose mode [reuses the container](../guides/compose-mode.md#container-reuse).`
 
 export function fatesPage(complain) {
   const described = Object.values(sections).flatMap(Object.keys)

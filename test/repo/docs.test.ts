@@ -1,7 +1,8 @@
 /** Checks the code and the links in the documents. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { runInNewContext } from 'node:vm'
 import type { Command } from 'commander'
 import t from 'tap'
 import ts from 'typescript'
@@ -41,11 +42,10 @@ t.test('the code of deploy-from-code.md prints what the page shows', { timeout: 
   t.equal(stdout, blocks(guide, 'text')[0])
 })
 
-t.test('the OpenTelemetry recipe of job-progress.md prints what the page shows', { timeout: 60_000 }, async (t) => {
-  const guide = page('guides/job-progress')
-  const { status, stdout, stderr } = runBlock(t, 'job-progress', blocks(guide, 'js').at(-1) as string)
+t.test('the OpenTelemetry example prints what its README shows', { timeout: 60_000 }, async (t) => {
+  const { status, stdout, stderr } = runBlock(t, 'tracing', read('examples/tracing/main.mjs'))
   t.equal(status, 0, stderr)
-  t.equal(stdout, blocks(guide, 'text')[0])
+  t.equal(stdout, blocks(read('examples/tracing/README.md'), 'text')[0])
 })
 
 t.test('frameworks.md prints the files of its examples as they are', async (t) => {
@@ -167,29 +167,59 @@ function anchorsOf(text: string): string[] {
   return headings.map((heading) => heading.replace(/[^\w -]/g, '').replaceAll(' ', '-'))
 }
 
+/** True if a path from the root exists, and so does the heading that it may name. */
+function exists(address: string): boolean {
+  const [path = '', anchor] = address.split('#')
+  return existsSync(join(root, path)) && (anchor === undefined || anchorsOf(read(path)).includes(anchor))
+}
+
 t.test('every link leads to an existing file and heading', async (t) => {
   for (const from of documents) {
     for (const [link, file, anchor] of read(from).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)) {
       const target = file ? join(dirname(from), file) : from
-      const found = existsSync(join(root, target)) && (anchor === undefined || anchorsOf(read(target)).includes(anchor))
-      t.ok(found, `${from}: ${link}`)
+      t.ok(exists(anchor === undefined ? target : `${target}#${anchor}`), `${from}: ${link}`)
     }
   }
 })
 
-t.test('the site redirects each merged guide to an existing section', async (t) => {
-  const { movedGuides, writeRedirects } = await import(new URL('../../../site/redirects.mjs', import.meta.url).href)
+t.test('the site redirects each moved page and section to an existing one', async (t) => {
+  const { moves, sectionRedirect, writeRedirects } = await import(new URL('../../../site/redirects.mjs', import.meta.url).href)
   const dir = t.testdir()
-  writeRedirects(dir)
-  for (const [former, [guide, section]] of Object.entries<[string, string]>(movedGuides)) {
-    t.notOk(documents.includes(`docs/guides/${former}.md`), `the redirect of ${former} hides no page`)
-    t.ok(anchorsOf(page(`guides/${guide}`)).includes(section), `${guide}.md has the section ${section}`)
-    t.match(readFileSync(join(dir, `docs/guides/${former}.html`), 'utf8'), `href="${guide}.html#${section}"`)
+  writeRedirects(root, dir)
+  for (const [former, now] of moves as [string, string][]) {
+    t.ok(exists(now), `${former} has moved to ${now}`)
+    t.notOk(exists(former), `the redirect of ${former} hides nothing`)
+    const [path = '', anchor] = former.split('#')
+    const html = path.replace(/md$/, 'html')
+    const script = exists(path)
+      ? sectionRedirect(path)
+      : /<script>(.*)<\/script>/.exec(readFileSync(join(dir, html), 'utf8'))?.[1]
+    let url = new URL(html, 'http://site/')
+    const replace = (to: string) => {
+      url = new URL(to, url)
+    }
+    runInNewContext(script, { location: { hash: anchor === undefined ? '' : `#${anchor}`, replace } })
+    t.equal(url.href, `http://site/${now.replace('README.md', 'index.md').replace('.md', '.html')}`)
   }
 })
 
+t.test('every page that a message, a comment or an example names exists', async (t) => {
+  const sources = ['lib', 'examples', 'monitoring', 'docs'].flatMap((dir) =>
+    readdirSync(join(root, dir), { recursive: true, encoding: 'utf8' })
+      .filter((path) => /\.(tsx?|m?js|ya?ml|json|service)$/.test(path) && !path.includes('node_modules'))
+      .map((path) => `${dir}/${path}`),
+  )
+  const named = sources.flatMap((path) => read(path).match(/\b(?:docs|contributing)\/[\w/.-]+\.md(?:#[\w-]+)?/g) ?? [])
+  t.ok(named.length > 50)
+  t.strictSame(
+    named.filter((address) => !exists(address)),
+    [],
+  )
+})
+
 t.test('the index of the manual lists every page, and every page is in one of its four sections', async (t) => {
-  const index = page('README')
+  // The overview of the API lists its generated pages.
+  const index = page('README') + page('reference/api').replaceAll('](api/', '](reference/api/')
   for (const path of documents.filter((each) => each.startsWith('docs/') && each !== 'docs/README.md')) {
     t.match(path, /^docs\/(start|guides|concepts|reference)\//)
     t.ok(index.includes(`](${path.slice('docs/'.length)})`), `docs/README.md links to ${path}`)

@@ -3,7 +3,7 @@
  * a cron job (`schedule`) or an `onLeader` callback. A process opens a lease, and queues for a name with a claim, which its
  * ticket identifies. A granted claim gets a `fence`: a fencing token that increases with each grant. Queue workers hold their
  * jobs under the same leases. "Level" means the feature level, the version of the feature set that all managers support. See
- * docs/concepts/internals/leases.md.
+ * contributing/internals/leases.md.
  */
 
 import { dayMs } from '../../base/clock.js'

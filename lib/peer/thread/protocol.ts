@@ -1,6 +1,6 @@
 /**
  * The messages, RPC methods and shared memory between the app and the worker thread that runs skein (`thread: true`). See
- * docs/concepts/internals/leases.md.
+ * contributing/internals/leases.md.
  */
 import type { MessagePort } from 'node:worker_threads'
 import type { Logger } from '../../base/logger.js'

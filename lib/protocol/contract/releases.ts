@@ -1,6 +1,6 @@
 /**
  * The public types of a stack's history, and the RPC declarations that record deploys in it and order concurrent ones. A release
- * is the whole stack as one deploy or rollback left it. See docs/guides/stack-files.md, and `define.ts` for the fields of a
+ * is the whole stack as one deploy or rollback left it. See docs/guides/releases.md, and `define.ts` for the fields of a
  * declaration.
  */
 

@@ -76,7 +76,7 @@ t.test('limits.md matches the limits in the code', async (t) => {
 
 t.test('every source file that the design documents name exists', async (t) => {
   const text = documents
-    .filter((path) => /^(ARCHITECTURE|CONTRIBUTING|DEPENDENCIES|contributing|docs\/concepts\/(decisions|internals))/.test(path))
+    .filter((path) => /^(ARCHITECTURE|CONTRIBUTING|DEPENDENCIES|contributing|docs\/concepts\/decisions)/.test(path))
     .map(read)
     .join('\n')
   const named = [...text.matchAll(/`(?!(?:lib|test|examples|skein|scripts)\/)([a-z-]+(?:\/[a-z-]+)+)(?:\.ts)?`/g)].map(
@@ -84,6 +84,14 @@ t.test('every source file that the design documents name exists', async (t) => {
   )
   t.ok(named.length > 10)
   for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
+})
+
+t.test('each guide has at most 1,500 words; split a longer one, and never shorten a sentence for it', async (t) => {
+  const guides = documents.filter((path) => path.startsWith('docs/guides/'))
+  t.strictSame(
+    guides.filter((path) => read(path).trim().split(/\s+/).length > 1_500),
+    [],
+  )
 })
 
 t.test('the README and ARCHITECTURE.md stay within their word limits', async (t) => {
@@ -120,7 +128,7 @@ function releasesIn(text: string): string[] {
 }
 
 t.test('only the upgrade guide, the formats and @since name a release or a feature level', async (t) => {
-  const exempt = ['docs/guides/upgrade.md', 'docs/reference/backup-format.md']
+  const exempt = ['docs/guides/upgrade.md', 'docs/reference/older-releases.md', 'docs/reference/backup-format.md']
   for (const path of documents.filter((each) => /^(README|SECURITY|docs\/)/.test(each) && !exempt.includes(each))) {
     // The spec reference has its `@since` in a column.
     const text = path === 'docs/reference/spec.md' ? read(path).replace(/\| [\d.]+ \|/g, '|') : read(path)

@@ -17,7 +17,7 @@ const searches = {
   'disaster recovery': 'disaster-recovery',
   RBAC: 'access',
   'multi-tenant': 'namespaces',
-  'pub/sub': 'kv',
+  'pub/sub': 'pubsub',
   'dead letter': 'queues',
   exponential: 'queues',
   jitter: 'queues',
@@ -28,8 +28,9 @@ const searches = {
 /** The number of diagrams that each page must draw. */
 const diagrams = { 'concepts/how-it-works': 1, 'guides/rollouts': 1, 'guides/my-app': 2 }
 const redirects = {
-  'reboots.html': 'servers.html#rebooting-a-server',
-  'busy-apps.html#breakpoints': 'my-app.html#breakpoints',
+  'reboots.html': 'patching.html#rebooting-a-server',
+  'busy-apps.html#breakpoints': 'thread-mode.html#debug-with-breakpoints',
+  'placement.html#draining-a-node': 'drains.html',
 }
 
 t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t) => {
@@ -63,7 +64,10 @@ t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t
   }
 
   await input.fill('figure 8')
-  await t.resolves(results.first().and(page.locator('[href*="guides/lab.html#"]')).waitFor(), 'figure 8 finds its lesson first')
+  await t.resolves(
+    results.first().and(page.locator('[href*="guides/lessons.html#"]')).waitFor(),
+    'figure 8 finds its lesson first',
+  )
 
   for (const [name, count] of Object.entries(diagrams)) {
     await page.goto(`${url}docs/${name}.html`)

@@ -1,5 +1,5 @@
 /**
- * Runs the console blocks of docs/start/container.md as written, each in its own shell. The tests' sandbox (the lab) cannot reach
+ * Runs the container's console blocks in docs/start/processes.md, each in its own shell. The tests' sandbox (the lab) cannot reach
  * Docker Hub, so busybox stands in for nginx.
  */
 import t from 'tap'
@@ -11,7 +11,7 @@ const lab = await enterLab()
 t.setTimeout(300_000)
 
 t.test('the container quick start serves its page, and leaves nothing in the engine', { skip, timeout: 300_000 }, async (t) => {
-  const [first = '', second = ''] = consoleBlocks(page('start/container'))
+  const [first = '', second = ''] = consoleBlocks(page('start/processes').split('## Run a container')[1] ?? '')
   const engine = await lab.sharedEngine()
   await engine.importBusybox('nginx:latest', {
     files: { '/www/index.html': 'served by the container\n' },

@@ -1,6 +1,6 @@
 /**
  * The public types and RPC declarations of pub/sub topics. Publishers send messages to the leader, which keeps a backlog in
- * memory, and subscribers long-poll it. See docs/guides/kv.md, and `../define.ts` for the fields of a declaration.
+ * memory, and subscribers long-poll it. See docs/guides/pubsub.md, and `../define.ts` for the fields of a declaration.
  */
 
 import * as v from 'valibot'

@@ -1,6 +1,6 @@
 /**
  * The public types and RPC declarations of `cluster.blobs`. A blob is an image layer or uploaded files, stored under its digest
- * and replicated between nodes. See docs/concepts/internals/storage.md, and `../define.ts` for the fields of a declaration.
+ * and replicated between nodes. See contributing/internals/storage.md, and `../define.ts` for the fields of a declaration.
  */
 
 import * as v from 'valibot'

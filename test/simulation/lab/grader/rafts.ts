@@ -8,11 +8,11 @@ import { TopLevelGlobals } from '../../../../lib/lab/grader/load.js'
 import { type GraderStage, type StageResult, seedsDefault } from '../../../../lib/lab/grader/report.js'
 import { runStage } from '../../../../lib/lab/grader/stage.js'
 import type { StudentRaft } from '../../../../lib/lab/grader/student-raft.js'
-import { page, read } from '../../../support/documents.js'
+import { read } from '../../../support/documents.js'
 
 export type Edit = readonly [before: string, after: string]
 
-export const plain = /^```js\n([\s\S]*?)^```$/m.exec(page('guides/course-answers'))?.[1] as string
+export const plain = read('examples/raft-homework/raft.mjs')
 
 export function edited(source: string, ...edits: readonly Edit[]): string {
   return edits.reduce((text, [before, after]) => {

@@ -96,7 +96,7 @@ await t.test(
   'every series named in the alert rules, the Grafana dashboard or the guide is exported',
   { timeout: 200_000 },
   async (t) => {
-    const files = ['monitoring/alerts.yml', 'monitoring/grafana.json', 'docs/guides/monitoring.md']
+    const files = ['monitoring/alerts.yml', 'monitoring/grafana.json', 'docs/guides/monitoring.md', 'docs/reference/metrics.md']
     const named = new Set(files.flatMap((path) => read(path).match(/\bskein_\w+/g) ?? []))
     // This cluster has no Docker engine, so it lacks the series of volumes and of WireGuard tunnels. Other tests cover those. Their
     // names are taken from the metrics of an empty store.

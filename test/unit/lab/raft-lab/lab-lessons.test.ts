@@ -196,8 +196,8 @@ t.test('each question is shown at the moment that it asks about', async (t) => {
   t.same([asked(11).leaders, terms(11)], [[], [1, 1, 1]])
 })
 
-t.test('every lesson is in docs/guides/lab.md, and only the fifth breaks a property', async (t) => {
-  const page = readFileSync(new URL('../../../../../docs/guides/lab.md', import.meta.url), 'utf8')
+t.test('every lesson is in docs/guides/lessons.md, and only the fifth breaks a property', async (t) => {
+  const page = readFileSync(new URL('../../../../../docs/guides/lessons.md', import.meta.url), 'utf8')
   for (const [at, lesson] of lessons.entries()) {
     const { title, story, question, answer, contrast } = lesson
     t.same(
