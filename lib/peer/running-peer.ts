@@ -402,7 +402,9 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       ...this.#state.membership?.metrics(),
       ...(this.#state.datagrams && datagramMetrics(this.#state.datagrams)),
       ...(this.#state.finder && {
+        /** Live sessions that moved back to the preferred manager. For a manager, that is the leader. */
         skein_session_moves_total: this.#state.finder.moves,
+        /** 1 while the session bypasses the preferred manager. A worker moves back within about 90 s of that manager's return. */
         skein_session_away: Number(this.#state.finder.isAway),
       }),
     }

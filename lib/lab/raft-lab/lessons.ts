@@ -244,7 +244,7 @@ const outlines: readonly Outline[] = [
   },
 ]
 
-/** Lesson N is at index N. Tests check each story against its run, and docs/guides/lab.md against this list. */
+/** Lesson N is at index N. Tests check each story against its run, and docs/guides/lessons.md against this list. */
 export const lessons: readonly Lesson[] = outlines.map(({ hasRule = true, contrast, ...outline }) => {
   const narrate = (run: Run, side: 'with' | 'without'): LessonRun => {
     const { both = [], [side]: own = [] } = captions[outline.id]!

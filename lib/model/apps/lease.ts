@@ -2,7 +2,7 @@
  * The replicated records behind distributed locks and duties. A duty is app code that runs in one process at a time: a singleton,
  * a cron job (`schedule`) or an `onLeader` callback. A process opens a lease, and queues for a name with a claim, which its
  * ticket identifies. A granted claim gets a `fence`: a fencing token that increases with each grant. Queue workers hold their
- * jobs under the same leases. See docs/concepts/internals/leases.md.
+ * jobs under the same leases. See contributing/internals/leases.md.
  */
 
 import { dayMs } from '../../base/clock.js'

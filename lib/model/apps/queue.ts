@@ -1,7 +1,7 @@
 /**
  * The replicated records and limits of job queues. A worker has a lease, which expires unless it keeps renewing it. While the
  * worker runs a job, the job's `hold` names that lease. The hold's `turn` is the id of the request that took the job. See
- * docs/concepts/internals/leases.md.
+ * contributing/internals/leases.md.
  */
 
 import { dayMs } from '../../base/clock.js'

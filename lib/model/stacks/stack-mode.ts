@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../spec/service.js'
 
 export const stackModes = ['compose', 'swarm'] as const
 
-/** Whose defaults a stack file gets: Docker Compose's on one node, or Swarm's. See docs/guides/from-swarm-or-compose.md. */
+/** Whose defaults a stack file gets: Docker Compose's on one node, or Swarm's. See docs/guides/compose-mode.md. */
 export type StackMode = (typeof stackModes)[number]
 
 export const modeLabels = {

@@ -21,7 +21,7 @@ export const settingGroups = [
   'all',
 ] as const
 
-/** A group of settings that is closed in a namespace until the cluster's admin opens it. See docs/guides/namespaces.md. */
+/** A group of settings that is closed in a namespace until the cluster's admin opens it. See docs/guides/namespace-isolation.md. */
 export type SettingGroup = (typeof settingGroups)[number]
 
 /** True if any tenant may set it, and otherwise the group that must be open. */

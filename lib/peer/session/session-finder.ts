@@ -24,14 +24,6 @@ import type {
 } from '../../protocol/contract/peers/session.js'
 import { SessionRebalancer } from './rebalance.js'
 
-/** What `peer.metrics()` reports about the session with a manager. The values are `moves` and `isAway` of the session finder. */
-export interface SessionMetrics {
-  /** Live sessions that moved back to the preferred manager. For a manager, that is the leader. */
-  readonly skein_session_moves_total: number
-  /** 1 while the session bypasses the preferred manager. A worker moves back within about 90 s of that manager's return. */
-  readonly skein_session_away: number
-}
-
 type KnownManager = Pick<Manager, 'leading' | 'term' | 'sessions' | 'leaderWithin' | 'leaderNode' | 'managers' | 'raft'>
 
 export interface SessionFinderDeps {

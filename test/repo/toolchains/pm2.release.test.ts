@@ -1,5 +1,5 @@
 /**
- * Tests the pm2 recipe from docs/guides/supervisors.md with real pm2. The code is extracted from that page, and merged into the
+ * Tests the pm2 recipe from docs/guides/pm2.md with real pm2. The code is extracted from that page, and merged into the
  * sample server from docs/guides/my-app.md.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ const [PORT, ...peerPorts] = await Promise.all(Array.from({ length: 4 }, () => f
 const samplesOf = (name: string, language = 'js') =>
   Array.from(page(name).matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 'gs')), ([, code = '']) => code)
 const recipe = (start: string, language?: string) =>
-  samplesOf('guides/supervisors', language).find((code) => code.startsWith(start)) ?? ''
+  samplesOf('guides/pm2', language).find((code) => code.startsWith(start)) ?? ''
 
 /** Puts each of the recipe's lines in its place, and uses free ports. */
 function serverText(): string {

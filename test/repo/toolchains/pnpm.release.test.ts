@@ -32,7 +32,7 @@ t.test("pnpm 12 installs skein with the manual's setting, and a bundle finds cla
   const pnpm = [process.execPath, join(tools, 'node_modules/pnpm/bin/pnpm.mjs'), '--config.update-notifier=false'] as const
   const add = (name: string) => run(app, [...pnpm, 'add', ...settings, name])
   writeFileSync(join(app, 'package.json'), '{ "private": true }')
-  writeFileSync(join(app, 'pnpm-workspace.yaml'), blocks(page('guides/frameworks'), 'yaml')[0]!)
+  writeFileSync(join(app, 'pnpm-workspace.yaml'), blocks(page('guides/build-tools'), 'yaml')[0]!)
   writeFileSync(join(app, 'app.mjs'), "import { createPeer } from 'skein'\nawait (await createPeer({ dir: '.skein' })).stop()")
   await add(join(tools, `skein-${releaseVersion}.tgz`))
   const bundling = /^\$ npx (esbuild .*)$/m.exec(page('reference/tuning'))?.[1]

@@ -177,7 +177,7 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
    * - `version`: The version is accepted, but not used.
    * - `name`, `include`, `services`, `networks`, `volumes`, `secrets`, `configs`: These are the parts of a [stack
    *   file](docs/guides/stack-files.md).
-   * - `x-skein-mode`: The value `compose` or `swarm` chooses [which defaults](docs/guides/from-swarm-or-compose.md#compose-mode)
+   * - `x-skein-mode`: The value `compose` or `swarm` chooses [which defaults](docs/guides/compose-mode.md)
    *   apply.
    */
   readMap(

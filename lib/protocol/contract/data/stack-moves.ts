@@ -1,6 +1,6 @@
 /**
  * The public types and RPC declarations for moving a stack in Compose mode, whose services all run on one node, to another node,
- * and for restoring its project files from a backup. See docs/guides/from-swarm-or-compose.md, and `../define.ts` for the fields
+ * and for restoring its project files from a backup. See docs/guides/compose-mode.md, and `../define.ts` for the fields
  * of a declaration.
  */
 

@@ -24,7 +24,7 @@ import { type Failure, needsOf, RequestChecker } from './requests.js'
 const checkIntervalMs = 1_000
 /** skein must name the cause of an outage that lasts longer than this. */
 const alertWithinMs = 10_000
-/** How long a task's connections may drain; see docs/guides/ports.md. */
+/** How long a task's connections may drain; see docs/guides/connection-draining.md. */
 const drainMs = 30_000
 
 export class DrillChecker {

@@ -45,14 +45,14 @@ export type ContainerValues = FieldValues<ReturnType<typeof containerKeys>>
  * - `container_name`, `links` (mapped): These become host names in the service's networks.
  * - `expose` (mapped): No setting is needed, because all ports are open to the service's networks.
  * - `restart` (mapped): For a container, this sets `deploy.restart_policy`, which takes precedence. With neither key, tasks
- *   always restart, except in [Compose mode](docs/guides/from-swarm-or-compose.md#compose-mode).
+ *   always restart, except in [Compose mode](docs/guides/compose-mode.md).
  * - `scale`, `cpus`, `mem_limit`, `mem_reservation`, `pids_limit` (mapped): For a container, these set the matching keys under
  *   `deploy`, which take precedence.
  * - `network_mode` (mapped): `host` and `none` are honoured, and `bridge` means the stack's network. `service:` and `container:`
  *   are reported. The task then joins only the networks that `networks` lists, so that it cannot bypass a VPN by accident.
  * - `pid`, `ipc` (mapped): The value `host` is honoured. Sharing a namespace with another service is reported.
  * - `x-skein-send`: This decides whether the service's mounted paths [are uploaded](docs/guides/files.md#mounts).
- * - `x-skein-reuse-container`: With `false`, each task in Compose mode gets [a new container](docs/reference/container-reuse.md).
+ * - `x-skein-reuse-container`: With `false`, each task in Compose mode gets [a new container](docs/guides/compose-mode.md#container-reuse).
  *
  * @composeKeys services.logging
  * - `driver`, `options`: These choose the engine's logging driver, and its options.

@@ -137,7 +137,7 @@ function resourceKeys(runsContainer: boolean) {
  * - `x-skein-deadline`: A run of a job that takes longer than this is stopped, and fails.
  * - `x-skein-min-running`: At least this many tasks keep running during updates and drains.
  * - `x-skein-parallel`: This many tasks of a job run at once. The default is `replicas`.
- * - `x-skein-priority`: This sets the [priority](docs/guides/namespaces.md#priorities-and-fair-shares) of pending tasks.
+ * - `x-skein-priority`: This sets the [priority](docs/guides/quotas.md#priorities-and-fair-shares) of pending tasks.
  * - `x-skein-schedule`: The service is a job that runs on a schedule. The value is a cron expression, or a map.
  * - `x-skein-skip-on-rollback`: With `true`, a stack rollback does not [rerun this job](docs/guides/migrations.md#rollbacks).
  */

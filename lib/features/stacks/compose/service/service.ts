@@ -132,19 +132,19 @@ export function serviceName(stack: string, key: string): string {
  * - `secrets`, `configs`, `networks`, `ports`, `healthcheck`, `deploy`: The keys of each of these sections are listed below.
  * - `depends_on`: A dependency on a service that is not in the deploy is reported. A container that others await with
  *   `service_completed_successfully` becomes a job.
- * - `gpus` (mapped): The task reserves the [generic resource](docs/guides/placement.md#gpus-and-other-countable-resources) `gpu`.
+ * - `gpus` (mapped): The task reserves the [generic resource](docs/guides/gpus.md) `gpu`.
  *   The value is `all`, a count, or a list as under `reservations.devices`.
  * - `x-skein-driver`: This names the driver that runs the service, such as `docker` or `process`. See the
  *   [example](docs/guides/stack-files.md#an-example).
  * - `x-skein-files`: This [uploads a directory](docs/guides/files.md#upload-code-for-a-process), in which the task starts. It
  *   applies only to processes.
  * - `x-skein-routes`: This lists the service's [HTTP routes](docs/guides/http.md), by host and path.
- * - `x-skein-drain`: This sets the [drain time](docs/guides/ports.md#connection-draining-and-graceful-shutdown) of open
+ * - `x-skein-drain`: This sets the [drain time](docs/guides/connection-draining.md) of open
  *   connections.
  * - `x-skein-pre-deploy`: This command runs once before each new version. The value is the command, or a map.
  * - `x-skein-backup`: This sets the [backup modes](docs/guides/backup-modes.md) of the service's volumes. It also accepts the
  *   settings of `x-skein-snapshots`.
- * - `x-skein-snapshots`: This [schedules volume snapshots](docs/guides/move-and-copy-data.md#schedule-snapshots). The value is a
+ * - `x-skein-snapshots`: This [schedules volume snapshots](docs/guides/volume-snapshots.md#schedule-snapshots). The value is a
  *   cron expression, or a map.
  * - `x-skein-autoscale`: This means the same as `x-skein-autoscale` under `deploy`.
  */
