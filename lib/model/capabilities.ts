@@ -32,7 +32,7 @@ export const capabilities = {
   leaderTime: { level: 3, description: "timers that are independent of the leader's wall clock" },
   platformTemplates: { level: 3, description: "templates of a node's platform" },
 
-  stateMachines: { level: 4, description: '[state machines](../guides/state-machines.md)' },
+  stateMachines: { level: 4, description: '[state machines](state-machines.md)' },
 
   volumeMarks: { level: 5, description: '`volume bind`, bound paths and volume data checks' },
   processMounts: { level: 5, description: 'mounts without an image' },
