@@ -70,13 +70,8 @@ const restartKeys = (runsContainer: boolean) =>
  * - `parallelism`, `delay`, `order`, `failure_action`, `monitor`, `max_failure_ratio`: These define how tasks are replaced. An
  *   omitted key has skein's default.
  * - `x-skein-progress-deadline`: A new task has this long to become healthy.
- *
- * @composeKeys services.deploy.update_config
- * - `x-skein-skip-port-check`: With `true`, a [rollout](docs/guides/rollouts.md#update-policy) accepts a version that does not
- *   listen on its routed port.
- * - `x-skein-canary`: The new version first runs as a [canary](docs/guides/canaries.md).
  */
-const updateKeys = {
+const rolloutKeys = {
   parallelism: { field: 'parallelism', read: readCount },
   delay: { field: 'delayMs', read: readDuration },
   order: { field: 'order', read: choiceOf('start-first', 'stop-first') },
@@ -84,6 +79,16 @@ const updateKeys = {
   monitor: { field: 'monitorMs', read: readDuration },
   max_failure_ratio: { field: 'maxFailureRatio', read: readRatio },
   'x-skein-progress-deadline': { field: 'progressDeadlineMs', read: readDuration },
+} as const satisfies KeyTable<UpdatePolicy>
+
+/**
+ * @composeKeys services.deploy.update_config
+ * - `x-skein-skip-port-check`: With `true`, a [rollout](docs/guides/rollouts.md#update-policy) accepts a version that does not
+ *   listen on its routed port.
+ * - `x-skein-canary`: The new version first runs as a [canary](docs/guides/canaries.md).
+ */
+const updateKeys = {
+  ...rolloutKeys,
   'x-skein-skip-port-check': { field: 'skipPortCheck', read: readFlag },
   'x-skein-canary': { field: 'canary', read: readCanary },
 } as const satisfies KeyTable<UpdatePolicy>
@@ -96,8 +101,9 @@ const updateKeys = {
  * - `x-skein-canary` (reported): A rollback has no canary.
  */
 const rollbackKeys = {
-  ...updateKeys,
+  ...rolloutKeys,
   failure_action: { field: 'onFailure', read: readRollbackAction },
+  'x-skein-skip-port-check': updateKeys['x-skein-skip-port-check'],
   'x-skein-canary': { read: noEffect('a rollback has no canary') },
 } as const satisfies KeyTable<UpdatePolicy>
 
