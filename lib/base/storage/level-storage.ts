@@ -5,6 +5,7 @@ import type { ClassicLevel } from 'classic-level'
 import { codeOf, isError, isSkeinError, messageOf, SkeinError } from '../errors.js'
 import { diskFull } from './disk-full.js'
 import { createdKey, emptiedKey } from './emptied.js'
+import { unlessLockedHere } from './own-lock.js'
 import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
 import { writeQueueOf } from './write-queue.js'
 
@@ -39,7 +40,13 @@ export class LevelStorage implements Storage {
    */
   static async open(dir: string, { whenDamaged = 'refuse' }: LevelStorageOptions = {}): Promise<LevelStorage> {
     await makeUsable(dir)
-    if (whenDamaged === 'refuse') return await LevelStorage.#open(dir)
+    const open = () => (whenDamaged === 'refuse' ? LevelStorage.#open(dir) : LevelStorage.#openOrEmpty(dir))
+    const storage = await unlessLockedHere(join(dir, 'LOCK'), open)
+    if (storage === undefined) throw inUse(dir)
+    return storage
+  }
+
+  static async #openOrEmpty(dir: string): Promise<LevelStorage> {
     const isNew = !(await readdir(dir)).includes('CURRENT')
     let storage = await LevelStorage.#openIfIntact(dir)
     // If every page of its log is lost, LevelDB opens empty and reports no error.
@@ -200,15 +207,13 @@ async function makeDir(dir: string): Promise<void> {
 
 function openError(dir: string, error: unknown): SkeinError {
   const cause = isError(error) ? error.cause : undefined
-  if (codeOf(cause) === 'LEVEL_LOCKED') {
-    return new SkeinError(
-      'ERR_SKEIN_DIR_IN_USE',
-      `${dir} is held by another running process; stop it first, or give this one a directory of its own`,
-      { dir },
-      { cause },
-    )
-  }
+  if (codeOf(cause) === 'LEVEL_LOCKED') return inUse(dir, { cause })
   return isDamage(cause) ? corrupt(dir, cause) : unusable(dir, cause ?? error)
+}
+
+function inUse(dir: string, options?: ErrorOptions): SkeinError {
+  const message = `${dir} is held by another running process; stop it first, or give this one a directory of its own`
+  return new SkeinError('ERR_SKEIN_DIR_IN_USE', message, { dir }, options)
 }
 
 function unusable(dir: string, cause: unknown): SkeinError {

@@ -1,10 +1,12 @@
 /** Tests a reload on the same directory and last work, with real directories, sockets and threads. */
-import { existsSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { existsSync, symlinkSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { connect, createPeer, makeFoundingToken } from '../../../lib/index.js'
+import { connect, createPeer, makeFoundingToken, type PeerOptions } from '../../../lib/index.js'
 import { freePorts } from '../../support/ports.js'
 import { freshDir } from '../support.js'
 
@@ -17,8 +19,7 @@ for (const thread of [false, true]) {
     const old = await createPeer({ dir, thread, logger: silent })
     t.teardown(() => old.stop())
     await t.rejects(createPeer({ dir, thread }), { code: 'ERR_SKEIN_DIR_IN_USE', message: /held by another running process/ })
-    // The sleep outlasts the time that an unannounced holder gets.
-    old.onStop(() => waiting.promise.then(() => sleep(700)).then(() => old.kv.put('saved', 'yes')))
+    old.onStop(() => waiting.promise.then(() => old.kv.put('saved', 'yes')))
     void old.stop()
     const peer = await createPeer({ dir, thread, logger: { ...silent, warn: (_, text) => waiting.resolve(text) } })
     t.teardown(() => peer.stop())
@@ -28,6 +29,39 @@ for (const thread of [false, true]) {
     t.notOk(existsSync(join(dir, 'stopping')))
   })
 }
+
+// A process loses its lock on a file when it closes any descriptor of that file, as a refused attempt of its own would.
+const tryPeers = (...all: PeerOptions[]) => Promise.allSettled(all.map((each) => createPeer(each)))
+const lockCases: Record<string, (dir: string) => ReturnType<typeof tryPeers>> = {
+  'a later peer': async (dir) => [...(await tryPeers({ dir })), ...(await tryPeers({ dir }))],
+  'a simultaneous peer': (dir) => tryPeers({ dir }, { dir }),
+  'a peer in a thread': async (dir) => [...(await tryPeers({ dir })), ...(await tryPeers({ dir, thread: true }))],
+  'a peer on a link to the directory': async (dir) => {
+    const first = await tryPeers({ dir })
+    symlinkSync(dir, join(dir, 'link'), 'junction')
+    return [...first, ...(await tryPeers({ dir: join(dir, 'link') }))]
+  },
+}
+
+for (const [name, start] of Object.entries(lockCases))
+  t.test(`a directory stays locked against other processes after ${name} is refused`, async (t) => {
+    const dir = freshDir(t)
+    const results = await start(dir)
+    const refusals = results.flatMap((each) => (each.status === 'rejected' ? each.reason.code : []))
+    const module = new URL('../../../lib/base/storage/level-storage.js', import.meta.url)
+    const program = `import('${module}').then((it) => it.LevelStorage.open(process.argv[1])).catch((error) => console.log(error.code))`
+    const { stdout } = spawnSync(process.execPath, ['-e', program, join(dir, 'db')], { encoding: 'utf8' })
+    for (const each of results) if (each.status === 'fulfilled') await each.value.stop()
+    t.strictSame([...refusals, stdout.trim()], ['ERR_SKEIN_DIR_IN_USE', 'ERR_SKEIN_DIR_IN_USE'])
+  })
+
+t.test('a reader of the lock file, such as a file watcher, does not count as its holder', async (t) => {
+  const dir = freshDir(t)
+  await (await createPeer({ dir })).stop()
+  const reader = await open(join(dir, 'db', 'LOCK'))
+  await t.resolves(createPeer({ dir }).then((peer) => peer.stop()))
+  await reader.close()
+})
 
 t.test('the marker of a peer that was killed during its stop delays no later refusal', async (t) => {
   const dir = freshDir(t)

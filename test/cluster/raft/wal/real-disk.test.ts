@@ -21,8 +21,8 @@ async function tempDir(t: Test): Promise<string> {
 /**
  * Spawns a process that opens the directory and prints `held` or the error code. On success it holds the lock until it is killed.
  */
-function spawnLockHolder(t: Test, dir: string) {
-  const code = `
+function spawnLockHolder(t: Test, dir: string, prelude = '') {
+  const code = `${prelude}
     const { RaftDisk } = await import(${JSON.stringify(modulePath)})
     try {
       const { disk } = await RaftDisk.open({ dir: ${JSON.stringify(dir)}, ...${JSON.stringify(owner)} })
@@ -32,7 +32,7 @@ function spawnLockHolder(t: Test, dir: string) {
     } catch (error) {
       process.stdout.write(error.code)
     }`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', code], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, ['--input-type=module', '-e', code], { stdio: ['pipe', 'pipe', 'inherit'] })
   t.teardown(() => child.kill('SIGKILL'))
   return { child, output: once(child.stdout, 'data').then(([data]) => String(data)) }
 }
@@ -52,9 +52,19 @@ t.test('two processes on one raft directory: the second is refused, until the fi
   const { disk, contents } = await RaftDisk.open({ dir, ...owner })
   t.match(contents.hardState, { term: 3, vote: 2 })
   await t.rejects(RaftDisk.open({ dir, ...owner }), { code: 'ERR_SKEIN_DIR_IN_USE' }, 'nor twice in one process')
+  t.equal(await spawnLockHolder(t, dir).output, 'ERR_SKEIN_DIR_IN_USE', 'that refusal has not released the lock')
   await disk.close()
   await disk.close()
   await (await RaftDisk.open({ dir, ...owner })).disk.close()
+})
+
+t.test('a process that the holder has started inherits its lock file, and can open the directory after it', async (t) => {
+  const dir = await tempDir(t)
+  const { disk } = await RaftDisk.open({ dir, ...owner })
+  const successor = spawnLockHolder(t, dir, "await new Promise((resolve) => process.stdin.once('data', resolve))")
+  await disk.close()
+  successor.child.stdin.write('go')
+  t.equal(await successor.output, 'held')
 })
 
 t.test('a lock that a power cut corrupted is recreated', async (t) => {
