@@ -40,6 +40,8 @@ export async function afterPredecessor<T>(dir: StateDir, lock: () => Promise<T>,
   const beganMs = clock.now()
   let markedMs: number | undefined
   for (;;) {
+    // A busy app may see a refusal long after the attempt, when the holder has gone.
+    const triedMs = clock.now()
     try {
       const locked = await lock()
       await setStopping(dir, false) // a peer that was killed during its stop has left it
@@ -51,7 +53,7 @@ export async function afterPredecessor<T>(dir: StateDir, lock: () => Promise<T>,
           logger.warn({ dir: dir.path }, `waiting up to ${stoppingMs / 1_000} s for the peer that is stopping on this directory`)
         markedMs = clock.now()
       }
-      if (clock.now() >= (markedMs ?? beganMs) + unmarkedMs) throw error
+      if (triedMs >= (markedMs ?? beganMs) + unmarkedMs) throw error
       if (clock.now() >= beganMs + stoppingMs) throw stillStopping(dir, error)
       await pause(clock, pollIntervalMs, signal)
     }
