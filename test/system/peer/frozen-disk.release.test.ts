@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { Disks, diskSkipReason } from '../../cluster/chaos/disk.js'
+import { eventually } from '../../cluster/support.js'
 
 const program = fileURLToPath(new URL('./frozen-disk-app.js', import.meta.url))
 const responseMsMax = 20_000
@@ -33,9 +34,10 @@ t.test(
       execFileSync(...disks.command('fsfreeze', ['--freeze', `${root}/data`]))
       try {
         // Writes pile up until the peer reports the stall.
-        let problems = await ask()
-        for (let asked = 0; problems?.includes('no writes') === false && asked < 200; asked++)
-          problems = await sleep(250).then(ask)
+        const problems = await eventually('the app reports the stall, or does not respond', async () => {
+          const response = (await ask()) ?? 'no response'
+          return /no writes|no response/.test(response) && response
+        })
         t.match(problems, /The disk of app takes no writes/, 'the app has answered throughout')
       } finally {
         execFileSync(...disks.command('fsfreeze', ['--unfreeze', `${root}/data`]))

@@ -171,6 +171,10 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
         .first()
         .waitFor()
     }
+    // Without a quorum, the banner must not promise an election.
+    await page.getByRole('alert').getByText('No leader. The page shows the last known state, in grey.').waitFor()
+    await page.getByText('no quorum reachable').waitFor()
+    await page.locator('header').getByText('out of date').waitFor()
     await page.getByRole('link', { name: 'Nodes', exact: true }).click()
     for (const dead of [name, second.name]) {
       // The class `old` marks a page whose data is stale, and `silent` an unresponsive node.
