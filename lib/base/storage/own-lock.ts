@@ -29,12 +29,13 @@ function isLockedHere(file: string): boolean {
   // Windows has no such directory, and its locks belong to one handle.
   const descriptors = wanted && unlessFailing(() => readdirSync('/dev/fd'))
   return (descriptors ?? []).map(Number).some((fd) => {
+    const found = unlessFailing(() => fstatSync(fd, { bigint: true }))
+    if (found?.ino !== wanted?.ino || found?.dev !== wanted?.dev) return false
     const info = unlessFailing(() => readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1'))
     // On Linux, a child process inherits its parent's descriptor, but not the lock.
-    if (info !== undefined && !/^lock:/m.test(info)) return false
-    const found = unlessFailing(() => fstatSync(fd, { bigint: true }))
+    if (info !== undefined) return /^lock:/m.test(info)
     // On macOS, a file watcher also keeps the file open, but cannot write.
-    return found?.ino === wanted?.ino && found?.dev === wanted?.dev && unlessFailing(() => writeSync(fd, '')) === 0
+    return unlessFailing(() => writeSync(fd, '')) === 0
   })
 }
 
