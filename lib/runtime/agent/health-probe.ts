@@ -25,6 +25,9 @@ interface Address {
 /** This much of the end of a failed command's output goes into the task's message. */
 const outputBytesMax = 400
 
+/** How long a server has to close its side of a TCP probe's connection. */
+const lingerMs = 5_000
+
 /** The node lacks the files, processes or memory for a probe. None of that tells anything about the task. */
 const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS)$/
 
@@ -92,9 +95,14 @@ async function probeTcp(address: Address, signal: AbortSignal): Promise<undefine
   const socket = connect(address)
   try {
     await once(socket, 'connect', { signal })
-  } finally {
+  } catch (error) {
     socket.destroy()
+    throw error
   }
+  // Closing with a greeting unread would reset the connection, which crashes a server that does not handle socket errors.
+  const timer = setTimeout(() => socket.destroy(), lingerMs).unref()
+  socket.on('error', () => {}).on('close', () => clearTimeout(timer))
+  socket.unref().resume().end()
 }
 
 /** A redirect passes and is not followed, because it could lead away from the task. The body is not read. */
