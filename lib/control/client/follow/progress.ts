@@ -284,6 +284,7 @@ function isRetrying(task: Task, failed: Task | undefined): boolean {
 
 function waitingText(task: Task): string {
   const { name, observed, why } = task
+  if (hasReason(task, 'program-exited')) return `${name} has just exited`
   if (hasReason(task, 'preparing', 'starting')) return `${name} is still ${why}`
   return taskStateRank(observed) < taskStateRank('running') ? `${name} has not started: ${why}` : `${name} is ${observed}: ${why}`
 }

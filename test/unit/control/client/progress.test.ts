@@ -4,7 +4,13 @@
  * how long a new task must run before it counts as successful. `taskOf(service, slot)` makes a running task.
  */
 import t from 'tap'
-import { progressOfService, progressOfShutdown, trialLeftMs, trialMs } from '../../../../lib/control/client/follow/progress.js'
+import {
+  notConvergedText,
+  progressOfService,
+  progressOfShutdown,
+  trialLeftMs,
+  trialMs,
+} from '../../../../lib/control/client/follow/progress.js'
 import { trialMs as updaterTrialMs } from '../../../../lib/control/orchestrator/legacy/rolling-update.js'
 import type { Task } from '../../../../lib/protocol/contract/tasks.js'
 import { serviceOf, taskOf } from './tables.js'
@@ -103,5 +109,12 @@ t.test('the newest task determines the remaining trial time', (t) => {
     'without a leader’s clock the watched time counts',
   )
   t.equal(trialLeftMs({ onTrial: [since(99_000)] }, 2_000, 9_000, 5_000), 3_000, 'the wall clock was set back')
+  t.end()
+})
+
+t.test('a timeout does not blame a health check for a program that has just exited', (t) => {
+  const tasks = [taskOf('web', 1, { why: 'fails its health check: its program has exited' })]
+  const text = notConvergedText(serviceOf('web'), tasks, progressOfService(serviceOf('web'), tasks).progress, 1_000, false)
+  t.match(text, /; web\.1 has just exited$/)
   t.end()
 })
