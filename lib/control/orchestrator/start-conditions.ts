@@ -13,8 +13,9 @@ import type { Release } from '../../model/stacks/release.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
+import { lastSuccessIn } from '../../model/tasks/short-runs.js'
 import type { Task } from '../../model/tasks/task.js'
-import { taskFailureText, taskText } from '../../model/tasks/task-status.js'
+import { taskFailureText, taskReason, taskText } from '../../model/tasks/task-status.js'
 import { releaseBehind, releaseWriting } from '../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
@@ -265,11 +266,14 @@ function meets(view: StoreView, run: ServiceRun, condition: Required<Dependency>
     // A task with a health check stays `starting` until it is healthy, and with a ready check until it is ready.
     return task.observed === 'running' || (task.observed === 'starting' && (reportedDeadlineMs(task) > 0 || isUnready(task)))
   }
-  // A server with a long restart delay may have exited with 0 once. That says nothing about its health now.
-  const needsCheck = condition === 'service_healthy' && run.service.spec.task.health?.command !== undefined
+  // A server with a long restart delay may have exited with 0 once. That says nothing about its health now. An image's check
+  // shows only in the reason of that exit.
+  const needsCheck = (tasks: readonly Task[], last = lastSuccessIn(tasks)): boolean =>
+    condition === 'service_healthy' &&
+    (run.service.spec.task.health?.command !== undefined || (last !== undefined && taskReason(last).before === 'healthy'))
   const isMet = ({ slot, occupancy }: ServiceRun['active'][number]): boolean =>
     (occupancy.state === 'filled' && isUp(occupancy.task)) ||
-    (!needsCheck && hasRunPeriodically(view, run.service, run.spec, slot.tasks))
+    (hasRunPeriodically(view, run.service, run.spec, slot.tasks) && !needsCheck(slot.tasks))
   return run.waiting.length === 0 && run.active.every(isMet)
 }
 
