@@ -12,6 +12,7 @@ import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
+import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { closureOf, slotsWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import {
@@ -71,13 +72,14 @@ export function backupModesOf(view: StoreView): (binding: string) => DataMode {
 
 /**
  * The bindings that `compose down` has left without a service, and for which all their removed services chose `skip`. A service
- * without a mode prevents the skip, because it may have taken over the data from the one that skipped it. The other modes do not
- * matter, because nothing writes the data.
+ * without a mode prevents the skip, because it may have taken over the data from the one that skipped it. So does a backup command
+ * of the stack, which may have dumped the skipped data and can no longer run.
  */
 function skippedWhileDown(view: StoreView): ReadonlySet<string> {
   const all = [...view.retainedServices()]
   if (!all.some(({ removed }) => removed?.backupModes !== undefined)) return new Set()
   const skips = new Map<string, boolean>()
+  const dumping = new Set(all.filter(({ removed }) => removed?.backupModes?.some(({ mode }) => mode === 'command')).map(stackKey))
   for (const retained of all) {
     const { removed } = retained
     if (removed === undefined) continue
@@ -87,7 +89,7 @@ function skippedWhileDown(view: StoreView): ReadonlySet<string> {
       for (const { target, data } of storageLocationsOf(spec, [], { service: '', slot })) {
         const mode = mountBackupAt(removed, target)?.mode
         if (data === undefined || namespaceOfData(view, data.name) !== namespaceOf(retained)) continue
-        skips.set(data.name, mode === 'skip' && skips.get(data.name) !== false)
+        skips.set(data.name, mode === 'skip' && !dumping.has(stackKey(retained)) && skips.get(data.name) !== false)
       }
   }
   // A service that has taken over the data has not agreed to lose it.
