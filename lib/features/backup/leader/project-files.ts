@@ -53,13 +53,19 @@ export function plannedFiles(view: StoreView): { readonly files: readonly RunFil
     files: stacksMayMove(view) ? files : [],
     leftOut: [
       ...all.flatMap(({ project }) => leftOutOf(project, `${project.path} is a read-only project path`, cure)),
-      ...filesOfRemoved(view),
+      ...filesOfRemoved(view).map(({ retained, source, target }) => ({
+        ...inNamespace(retained.namespace),
+        service: retained.name,
+        mount: target,
+        why: `${source} is a project path of a service that is down`,
+        cure: 'back it up on its host, or use skein compose stop instead of down',
+      })),
     ],
   }
 }
 
 /** `compose down` keeps a stack's volumes in backups, but no service mounts its project files any more. */
-function filesOfRemoved(view: StoreView): readonly LeftOut[] {
+export function filesOfRemoved(view: StoreView) {
   const removed = [...view.retainedServices()].flatMap((retained) =>
     retained.removed === undefined
       ? []
@@ -71,13 +77,7 @@ function filesOfRemoved(view: StoreView): readonly LeftOut[] {
   return removed.flatMap(({ retained, removedSpec, spec }) =>
     (stacks.has(stackKey(retained)) ? projectFilesOf(spec) : [])
       .filter(({ target }) => mountBackupAt(removedSpec, target)?.mode !== 'skip')
-      .map(({ source, target }) => ({
-        ...inNamespace(retained.namespace),
-        service: retained.name,
-        mount: target,
-        why: `${source} is a project path of a service that is down`,
-        cure: 'back it up on its host, or use skein compose stop instead of down',
-      })),
+      .map((file) => ({ ...file, retained })),
   )
 }
 

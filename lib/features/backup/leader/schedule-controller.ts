@@ -9,7 +9,7 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { WorkProgress } from '../../../control/manager/work-progress.js'
-import { checksumOf, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
+import { checksumOf, checksumOfFiles, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { projectChecksums } from '../../../protocol/store/resources/stack/queries.js'
@@ -22,6 +22,7 @@ import { type ObjectStore, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
 import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
 import { savedBindings } from './plan.js'
+import { filesOfRemoved } from './project-files.js'
 import { guardedTarget, type StoredTarget, trackedTarget, unsealTarget } from './stored-target.js'
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
@@ -142,8 +143,9 @@ class ScheduleRound {
     if (rules === undefined || rules.prune === false) return
     const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
     const volumes = savedBindings(store.view()).map((binding) => checksumOf({ binding }))
+    const down = filesOfRemoved(store.view()).map(({ retained, source }) => checksumOfFiles({ ...retained, path: source }))
     // For each current volume and project path, the newest backup that contains it is kept whatever its age.
-    const needed = newestHolders(here, [...projectChecksums(store.view()), ...volumes]).map(({ run }) => run)
+    const needed = newestHolders(here, [...projectChecksums(store.view()), ...down, ...volumes]).map(({ run }) => run)
     const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })
     let failure = ''
     try {

@@ -180,6 +180,23 @@ t.test('a backup of a stack that is down names the project files that it lacks',
   ])
 })
 
+t.test('retention keeps the last backup with the project files of a stack that is down', async (t) => {
+  const { client, h1, dir, target } = await setUp(t)
+  const last = await client.backups.run(target)
+  await client.stacks.remove('shop', { keepHistory: true })
+  await client.backups.schedule({ ...target, cron: '* * * * * *', prune: false })
+  const names = () => pass(5_000).then(async () => (await client.backups.list()).map(({ name }) => name))
+  await eventually('more backups exist than the cluster records', async () => (await names()).length > 32)
+  await client.backups.schedule({ ...target, cron: '*/20 * * * * *', prune: true, keep: { last: 1, daily: 0, weekly: 0 } })
+  await eventually('retention has run', async () => (await names()).length <= 2)
+  t.ok((await names()).includes(last.name))
+
+  await client.stacks.deploy(projectIn(dir, services))
+  rmSync(h1.at(`${dir}/web.conf`))
+  await client.rebuild.restoreVolume(`${dir}/web.conf`, { ...target, run: last.name })
+  t.equal(h1.read(`${dir}/web.conf`), 'listen')
+})
+
 t.test('a backup skips the same data after compose down, until another service uses it', async (t) => {
   const skipping = { ...base, volumes: ['db:/db', './cache:/cache'], 'x-skein-backup': { volumes: { '/db': 'skip' } } }
   const { client, dir, target } = await setUp(t, { db: skipping })
@@ -191,6 +208,22 @@ t.test('a backup skips the same data after compose down, until another service u
   const mounts = [{ type: 'volume', source: 'shop_db', target: '/data' } as const]
   await client.services.create({ name: 'heir', task: { image: base.image, command: ['serve'], mounts } }, { wait: true })
   t.strictSame(await saved(), [`${dir}/cache@shop_db.1`, 'shop_db'])
+})
+
+t.test('a backup after compose down holds skipped data whose dump command can no longer run', async (t) => {
+  const dump = { command: 'pg_dumpall', file: 'dump.sql' }
+  const db = { ...base, volumes: ['db:/db'], 'x-skein-backup': { volumes: { '/db': 'skip' } } }
+  const dumper = { ...base, volumes: ['./dumps:/dumps'], 'x-skein-backup': { volumes: { '/dumps': dump } } }
+  const both = {
+    ...base,
+    volumes: ['db:/db', './dumps:/dumps'],
+    'x-skein-backup': { volumes: { '/db': 'skip', '/dumps': dump } },
+  }
+  for (const members of [{ db: both }, { db, dumper }]) {
+    const { client, target } = await setUp(t, members)
+    await client.stacks.remove('shop', { keepHistory: true })
+    t.ok((await client.backups.run(target)).volumes.includes('shop_db'), Object.keys(members).join())
+  }
 })
 
 t.test('a backup after compose down holds the data of a renamed service that no longer skips it', async (t) => {

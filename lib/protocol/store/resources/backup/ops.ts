@@ -10,7 +10,7 @@ import { checksumOf, knownBackups, withBackup } from '../../../../model/data/kno
 import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
-import { projectChecksums } from '../stack/queries.js'
+import { projectChecksums, removedBindChecksums } from '../stack/queries.js'
 import { historyFields, knownBackup, scheduleFields } from './rows.js'
 
 /**
@@ -63,7 +63,8 @@ export const backupOps = {
    */
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
     const volumes = supports(draft.tables.cluster, 'lastCopies') ? [...draft.tables.volumes()] : []
-    const needed = [...projectChecksums(draft.tables), ...volumes.map(({ name }) => checksumOf({ binding: name }))]
+    const down = supports(draft.tables.cluster, 'lastProjectFiles') ? removedBindChecksums(draft.tables) : []
+    const needed = [...projectChecksums(draft.tables), ...down, ...volumes.map(({ name }) => checksumOf({ binding: name }))]
     const was = draft.tables.backupHistory()
     draft.write({
       kind: 'backupHistory',

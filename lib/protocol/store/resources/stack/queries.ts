@@ -5,6 +5,7 @@
  * binding records which node has it. A rebuild is disaster recovery from a backup.
  */
 
+import { posix } from 'node:path'
 import { supports } from '../../../../model/capabilities.js'
 import { mountBackupAt } from '../../../../model/data/backup-mode.js'
 import { checksumOfFiles } from '../../../../model/data/known-backups.js'
@@ -155,6 +156,15 @@ function stackWaitReason(view: StoreView, { service, specVersion }: SlotRef): st
 export function projectChecksums(view: StoreView): readonly number[] {
   return (stacksMayMove(view) ? composeStacks(view) : []).flatMap((stack) =>
     projectPathsOf(view, stack).flatMap(({ path, isSkipped }) => (isSkipped ? [] : checksumOfFiles({ ...stack, path }))),
+  )
+}
+
+/** Like `projectChecksums`, for all host paths of the services that `compose down` has removed, which include their project files. */
+export function removedBindChecksums(view: StoreView): readonly number[] {
+  return [...view.retainedServices()].flatMap((retained) =>
+    (retained.removed?.task.mounts ?? []).flatMap((mount) =>
+      mount.type === 'bind' ? checksumOfFiles({ ...retained, path: posix.resolve('/', mount.source) }) : [],
+    ),
   )
 }
 
