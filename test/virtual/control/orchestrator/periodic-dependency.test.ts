@@ -19,7 +19,7 @@ t.test("an exit with 0 does not replace the health check of a dependency's image
     describe: async () => ({ cpus: 1, memoryBytes: 2 ** 30 }),
     prepare: async () => unit,
   }
-  const { services, tasks } = await startPeer(t, { drivers: [images, inlineDriver({})] })
+  const { services, tasks } = await startPeer(t, { drivers: [images, inlineDriver({ functions: {} })] })
   await services.create({ name: 'db', task: { driver: 'images' }, restart: { delayMs: 600_000 } })
   await eventually('it has exited', async () => (await tasks.list()).items.some(({ observed }) => observed === 'complete'))
   const task = { driver: 'inline', command: ['web'] }
