@@ -25,7 +25,7 @@ for (const [entry, target] of Object.entries(exports)) {
   if (typeof target === 'string') continue
   t.test(`${entry} of the package exports what its module exports`, async (t) => {
     const name = join('skein', entry)
-    const module = (await import(target.types.replace('./dist/npm/types', '../lib').replace(/\.d\.mts$/, '.js'))) as object
+    const module = (await import(target.types.replace('./dist/npm/types', '../../lib').replace(/\.d\.mts$/, '.js'))) as object
     t.same(Object.keys((await import(name)) as object), Object.keys(module))
     t.equal(fileURLToPath(import.meta.resolve(name)), join(root, target.default))
   })
