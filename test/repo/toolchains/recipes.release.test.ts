@@ -11,6 +11,8 @@ import { blocks, documents, page, read, root } from '../../support/documents.js'
 import { run, runDocCommands, slow } from './support.js'
 
 const used = new Set<string>()
+const pages = documents.filter((path) => /^(README|docs\/(start|guides|concepts|reference\/\w+-details))/.test(path)).map(read)
+const importsPackage = (code: string) => /from '(?!node:|skein|\.)/.test(code)
 
 function blockOf(guide: string, text: string): string {
   const code = ['js', 'ts'].flatMap((language) => blocks(page(`guides/${guide}`), language)).find((each) => each.includes(text))
@@ -30,7 +32,6 @@ function commandOf(guide: string, text: string): string {
  * @param scaffold The packages that a framework's own generator would have installed.
  */
 async function install(t: Test, file: string, scaffold = ''): Promise<string> {
-  const dir = freshDir(t)
   let command = ''
   const code = read(`test/data/toolchains/recipes/${file}`).replace(
     /^\/\/ recipe (.+?): (.+)$/gm,
@@ -39,6 +40,11 @@ async function install(t: Test, file: string, scaffold = ''): Promise<string> {
       return blockOf(guide, text)
     },
   )
+  return await createProject(t, file, code, command, scaffold)
+}
+
+async function createProject(t: Test, file: string, code: string, command: string, scaffold = ''): Promise<string> {
+  const dir = freshDir(t)
   writeFileSync(join(dir, file), code)
   writeFileSync(join(dir, 'package.json'), '{ "private": true, "type": "module" }')
   await runDocCommands(dir, `npm install ./skein-${releaseVersion}.tgz ${scaffold}\n${command}`)
@@ -58,22 +64,28 @@ const recipes: readonly { file: string; scaffold?: string; prints: string | RegE
   { file: 'nest-cache.mjs', scaffold: nest, prints: 'true page\n' },
   { file: 'progress.mjs', prints: /^50 %\n(100 %\n)?100 resized to 360,resized to 720\n$/ },
   { file: 'node-cron.mjs', prints: 'backup,soon true\n' },
-  { file: 'tracing.mjs', prints: blocks(page('guides/job-progress'), 'text')[0]! },
 ]
 
 t.setTimeout(2 * slow.timeout)
 for (const { file, scaffold, prints } of recipes)
   t.test(file, slow, async (t) => void t.match(await run(await install(t, file, scaffold), [process.execPath, file]), prints))
 
+t.test('the tracing example prints what its README shows', slow, async (t) => {
+  const readme = read('examples/tracing/README.md')
+  const dir = await createProject(t, 'main.mjs', read('examples/tracing/main.mjs'), blocks(readme, 'sh')[0]!)
+  t.equal(await run(dir, [process.execPath, 'main.mjs']), blocks(readme, 'text')[0])
+})
+
 t.test('the TypeScript blocks compile, and the NestJS app runs', slow, async (t) => {
   const dir = await install(t, 'nest.ts', `${nest} typescript @types/node socket.io-client`)
   cpSync(join(root, 'test/data/toolchains/nest/src/database.module.ts'), join(dir, 'database.module.ts'))
-  const input = "export declare const peer: import('skein').Peer, cluster: import('skein').Cluster\n"
+  const snippets = pages.flatMap((text) => blocks(text, 'ts')).filter((code) => !importsPackage(code))
+  for (const code of snippets) used.add(code)
   const files = {
+    'globals.d.ts': "declare global { const peer: import('skein').Peer, cluster: import('skein').Cluster }\nexport {}\n",
     'skein.module.ts': blockOf('frameworks', 'class SkeinModule'),
     'invoice-worker.module.ts': blockOf('frameworks', 'class InvoiceWorkerModule'),
-    'events.ts': input + blockOf('events', 'peer.watch({ kinds'),
-    'namespaces.ts': input + blockOf('namespaces', "shop.singleton('poller'"),
+    ...Object.fromEntries(snippets.map((code, at) => [`snippet-${at}.ts`, code])),
   }
   for (const [name, code] of Object.entries(files)) writeFileSync(join(dir, name), code)
   const flags =
@@ -83,11 +95,11 @@ t.test('the TypeScript blocks compile, and the NestJS app runs', slow, async (t)
 })
 
 t.test('no TypeScript block, and no block that imports another package, is left out', async (t) => {
-  const pages = documents.filter((path) => /^(README|docs\/(start|guides|concepts))/.test(path)).map(read)
-  const importsPackage = (code: string) => /from '(?!node:|skein|\.)/.test(code)
+  used.add(read('examples/nest-app/src/main.ts')) // nest-app.release.test.ts runs it
+  blockOf('testing', "from 'vitest'") // vitest.release.test.ts runs it
   const all = pages.flatMap((text) => [...blocks(text, 'ts'), ...blocks(text, 'js').filter(importsPackage)])
   t.strictSame(
-    all.filter((code) => !used.has(code) && code !== read('examples/nest-app/src/main.ts')), // nest-app.test.ts runs that one
+    all.filter((code) => !used.has(code)),
     [],
   )
 })

@@ -2,15 +2,14 @@
  * Tests that the packed skein package works under Vitest, using code samples extracted from the manual. `installProject` sets up
  * the project from test/data/toolchains in a temporary directory.
  */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { page } from '../../support/documents.js'
+import { blocks, page } from '../../support/documents.js'
 import { installProject, run, slow } from './support.js'
 
 const dir = await installProject(t, 'vitest')
-const manual = readFileSync(new URL('../../../../docs/reference/calls.md', import.meta.url), 'utf8')
-const example = /```js\n([^`]+from 'vitest'[^`]+)```/.exec(manual)?.[1]
+const example = blocks(page('guides/testing'), 'js').find((code) => code.includes("from 'vitest'"))
 writeFileSync(join(dir, 'manual.spec.mjs'), example as string)
 
 t.test('Vitest runs a peer and the example of the manual without any configuration', slow, async (t) => {

@@ -2,7 +2,7 @@ import { createPeer } from 'skein'
 
 const peer = await createPeer()
 const backup = () => {}
-// recipe coordination: skein/node-cron
+// recipe cron: skein/node-cron
 const { version } = await peer.duties.list()
 await new Promise((resolve) => cron.schedule('* * * * * *', resolve, { name: 'soon', distributed: true }))
 const tasks = [...cron.getTasks().values()]

@@ -1,1 +1,0 @@
-// recipe job-progress: tracingChannel
