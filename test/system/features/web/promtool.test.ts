@@ -105,7 +105,8 @@ await t.test(
       'all series have appeared',
       async () => {
         await get('127.0.0.1', `http://web.test:${httpPort}`)
-        for (const name of (await scrape()).match(/^skein_\w+/gm) ?? []) named.delete(name)
+        // The reference lists a summary by its name, which only its TYPE line has without a suffix.
+        for (const name of (await scrape()).match(/^skein_\w+|(?<=^# TYPE )\w+(?= summary$)/gm) ?? []) named.delete(name)
         return named.size === 0
       },
       60_000,
