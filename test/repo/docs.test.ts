@@ -174,7 +174,8 @@ function exists(address: string): boolean {
 }
 
 t.test('every link leads to an existing file and heading', async (t) => {
-  for (const from of documents) {
+  const examples = readdirSync(join(root, 'examples')).map((name) => `examples/${name}/README.md`)
+  for (const from of [...documents, 'examples/README.md', ...examples.filter(exists)]) {
     for (const [link, file, anchor] of read(from).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)) {
       const target = file ? join(dirname(from), file) : from
       t.ok(exists(anchor === undefined ? target : `${target}#${anchor}`), `${from}: ${link}`)
