@@ -69,8 +69,11 @@ function slugify(heading) {
     .replaceAll(' ', '-')
 }
 
-/** Guides rank above the API pages and the changelog, which mention everything. */
-const boostDocument = (id) => (/\/reference\/api\/|\/internals\/|CHANGELOG/.test(id) ? 0.3 : 1)
+/** Guides rank above the reference and the benchmarks, and far above the API pages and the changelog, which mention everything. */
+const boostDocument = (id) => {
+  if (/\/reference\/api\/|\/internals\/|CHANGELOG/.test(id)) return 0.3
+  return /\/reference\/|\/bench\//.test(id) ? 0.5 : 1
+}
 
 // biome-ignore lint/style/noDefaultExport: VitePress requires it
 export default {
