@@ -96,7 +96,7 @@ t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) =
 
 t.test('my-app.md: the server exits although a WebSocket is open', async (t) => {
   const code = /```js\n([\s\S]*?)```/.exec(page('guides/my-app'))?.[1] ?? ''
-  const withSockets = code.replace('// `ended`', "new (await import('ws')).WebSocketServer({ server })\n$&")
+  const withSockets = code.replace('// `ended`', "import { WebSocketServer } from 'ws'\nnew WebSocketServer({ server })\n$&")
   const [app] = await startThree(t, '--input-type=module', '--eval', withSockets)
   await once(new WebSocket(`ws://127.0.0.1:${app.port}`), 'open')
   t.equal(await app.end('SIGTERM'), 0)
