@@ -20,8 +20,15 @@ const synonyms: Readonly<Record<string, RegExp>> = {
   deadlineMs: /^timeout(ms)?$/,
 }
 
-/** Words that may stand for `dir`, but often mean something else. They get advice, and are never refused. */
-const wordsForDir = ['path', 'location']
+/** Words that may stand for an option, most of them from BullMQ, but can mean something else. They only get advice. */
+const relatedWords: Readonly<Record<string, readonly string[]>> = {
+  dir: ['path', 'location'],
+  id: ['jobId'],
+  attemptsMax: ['attempts'],
+  cron: ['pattern'],
+  timezone: ['tz'],
+  runsMax: ['limit'],
+}
 
 /** The calls and options that have been warned about, so that a call in a loop cannot flood stderr. */
 const reported = new Set<string>()
@@ -64,10 +71,7 @@ export function optionAdvice(option: string, known: readonly string[], unlisted:
 }
 
 function meantOption(option: string, known: readonly string[]): string | undefined {
-  return (
-    nearest(option, known) ??
-    known.find((name) => isSurelyMeant(option, name) || (name === 'dir' && wordsForDir.includes(option)))
-  )
+  return nearest(option, known) ?? known.find((name) => isSurelyMeant(option, name) || relatedWords[name]?.includes(option))
 }
 
 /**

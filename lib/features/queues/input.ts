@@ -27,6 +27,21 @@ export type KeyChanges = NonNullable<MethodParams<'queues.add'>['entries'][numbe
 export const defaultOptions = ['priority', 'attemptsMax', 'backoffMs', 'backoffMaxMs', 'timeoutMs']
 export const jobOptions = ['id', 'replace', 'delayMs', 'group', ...defaultOptions]
 
+/**
+ * Rejects an option of a job among the options of the call. The general advice for `timeoutMs` is `deadlineMs`, which would be
+ * accepted and leave the job without a timeout.
+ */
+export function rejectMisplaced(
+  label: string,
+  o: unknown,
+  options: readonly string[],
+  example: (option: string) => string,
+): void {
+  const [option] = Object.entries(o ?? {}).find(([name, value]) => value !== undefined && options.includes(name)) ?? []
+  if (option !== undefined)
+    throw invalidOption(option, `${label}: ${option} is an option of each job; write ${example(option)}`, undefined)
+}
+
 export function numberOf(label: string, option: keyof typeof queueOptionRanges, value: unknown, byDefault: number): number {
   if (value === undefined) return byDefault
   // `dueAt - Date.now()` is negative for a job that is overdue.

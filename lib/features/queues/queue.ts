@@ -35,11 +35,12 @@ import {
   nameOf,
   newJobOf,
   numberOf,
+  rejectMisplaced,
   tooLarge,
   weightOfKeys,
 } from './input.js'
 import { JobResults } from './results.js'
-import { scheduleOf, scheduleOptions } from './schedules/request.js'
+import { scheduledJobOptions, scheduleOf, scheduleOptions } from './schedules/request.js'
 import { addChannel, traced } from './tracing.js'
 import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
 import { defaultStopMs, JobWorker, type JobWorkerSettings } from './worker.js'
@@ -136,12 +137,16 @@ export function createQueue<Data = unknown, Result = unknown>(
 
   const untraced: Pick<Queue<Data, Result>, 'add' | 'addMany'> = {
     async add(data, o) {
+      // BullMQ's `add(name, data)` passes its data as the options.
+      if (typeof data === 'string')
+        rejectUnknownOptions(`${addLabel} (a job has no name, so the string is its data)`, o, addOptions)
       const head = headFor(addLabel, o, addOptions)
       const job = newJobOf(addLabel, data, o ?? {}, defaults, head.requestId)
       const [added] = await send([job], [isReplacing(addLabel, o ?? {})], keysOf(addLabel, o), head, o)
       return added as AddedJob<Result>
     },
     async addMany(items, o) {
+      rejectMisplaced(manyLabel, o, jobOptions, (option) => `{ data, ${option} }`)
       const [head, keys] = [headFor(manyLabel, o, manyOptions), keysOf(manyLabel, o)]
       if (!Array.isArray(items as unknown)) throw unexpectedOptionError(manyLabel, 'jobs', 'expected an array of { data }', items)
       if (items.length > jobsMax) throw tooLarge(manyLabel, 'jobs', items.length, jobsMax, 'a cluster holds no more')
@@ -211,6 +216,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     resume: (o) => queues.resume(name, o),
     configure: (settings, o) => queues.configure(name, settings, o),
     async schedule(id, data, o) {
+      rejectMisplaced(`${label}: schedule`, o, scheduledJobOptions, (option) => `{ job: { ${option} } }`)
       const head = headOf(`${label}: schedule`, o, scheduleOptions)
       const request = scheduleOf(`${label}: schedule`, id, data, o ?? {}, defaults)
       const { onWarning } = listenerOf(o)

@@ -8,6 +8,7 @@ import { defaultOptions, newJobOf, numberOf } from '../input.js'
 import type { JobDefaults, ScheduleOptions } from '../types.js'
 
 export const scheduleOptions = ['cron', 'timezone', 'everyMs', 'runsMax', 'job']
+export const scheduledJobOptions = ['group', ...defaultOptions]
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE */
 export function scheduleOf(
@@ -18,7 +19,7 @@ export function scheduleOf(
   defaults: JobDefaults,
 ): Omit<MethodParams<'queues.schedule'>, 'queue'> {
   if (!isScheduleId(id)) throw unexpectedOptionError(label, 'id', scheduleIdMessage, id)
-  rejectUnknownOptions(`${label}: job`, o.job, ['group', ...defaultOptions])
+  rejectUnknownOptions(`${label}: job`, o.job, scheduledJobOptions)
   return {
     timing: timingOf(label, o),
     job: newJobOf(label, data, o.job ?? {}, defaults, id),
