@@ -82,8 +82,9 @@ export class SlotFiller {
   }
 
   #stopOthers({ slot, occupancy, successor }: SlotState, keeps: Task | undefined): void {
-    const { view, freshness } = this.#context
-    const isWanted = (task: Task): boolean => freshness.isCurrent(task) || task.specVersion === versionFor(this.#context, slot)
+    const { view, freshness, trial } = this.#context
+    const isWanted = (task: Task): boolean =>
+      (freshness.isCurrent(task) && !trial?.left?.has(slot.number)) || task.specVersion === versionFor(this.#context, slot)
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps
     for (const task of slot.tasks) {
       if (task === keeps || task === successor || !isMeantToRun(task)) continue

@@ -185,7 +185,7 @@ const mutants: Readonly<Record<string, Mutant>> = {
     'deploy crashes,deploy hangs,crash',
     3,
     'leaves a slot down',
-    { file: `${rollout}/next-version`, returns: ['hasData', 'true'] },
+    { file: `${rollout}/trial-slots`, returns: ['hasData', 'true'] },
   ],
   'a start repeats a cancelled migration': [
     'model/tasks/job-run',

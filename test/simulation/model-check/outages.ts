@@ -25,22 +25,11 @@ const exceptions: Readonly<Record<string, (s: State, tasks: readonly Task[]) => 
     isOnTrial(s) && tasks.every((task) => task.desired === 'remove' || s.programOf(task) === s.programOf(s.service)),
 }
 
-/**
- * The known issue "A returning node can put a second replica on trial". Without spare capacity, the trial moves on from a slot
- * whose host is lost. That slot keeps its pending task of the new version, which starts when the host returns.
- */
-function meetsKnownBug(s: State, tasks: readonly Task[]): boolean {
-  const hasReturned = [...s.tables.nodes()].some(
-    ({ id, name }) => s.environment.history.includes(`back ${name}`) && tasks.some(({ node }) => node === id),
-  )
-  return hasReturned && isOnTrial(s) && s.service.spec.task.resources !== undefined
-}
-
 /** Notes since when each slot has been down. A disturbance restarts the count, because it may undo a start. */
 export function recordOutages(s: State, { isDisturbed }: { readonly isDisturbed: boolean }): void {
   const down = downSlots(s).filter((slot) => {
     const tasks = s.tasks.filter((task) => task.slot === slot)
-    return ![...Object.values(exceptions), meetsKnownBug].some((holds) => holds(s, tasks))
+    return !Object.values(exceptions).some((holds) => holds(s, tasks))
   })
   const earlier = isDisturbed ? {} : s.environment.downSince
   s.set({ downSince: Object.fromEntries(down.map((slot) => [slot, earlier[slot] ?? s.nowMs])) })

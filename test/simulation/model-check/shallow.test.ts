@@ -28,6 +28,9 @@ const onceFailed = [
   ['full', 'deploy good,crash 2.1,away n1'],
   ['full', 'deploy good,crash 2.1,lose n1'],
   ['full', 'deploy good,away n2,4,lose n1'],
+  ['full', 'deploy hangs,lose n1,4,back n1,4'],
+  ['full', 'deploy hangs,2,lose n1,4,back n1,3'],
+  ['full', 'deploy hangs,away n2,4,crash 1.1,3'],
   ['full', 'deploy hangs,crash 2.1,3,crash 1.1'],
 ] as const
 

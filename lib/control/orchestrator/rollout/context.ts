@@ -37,6 +37,8 @@ export interface VersionTrial {
   readonly slots: ReadonlySet<number>
   /** One of them has a task of that version that will pass or fail. */
   readonly isActive: boolean
+  /** The slots that give up the new version now, because they have no node and another slot is trying it. */
+  readonly left?: ReadonlySet<number>
 }
 
 /**

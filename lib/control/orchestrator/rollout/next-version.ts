@@ -4,9 +4,7 @@
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
-import { hasOwnVolume } from '../../../model/tasks/update-order.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
-import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
@@ -14,7 +12,7 @@ import { holderOf, type Slot, viableTasks } from '../slots.js'
 import { isMeantToRun, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
-import { precedesStart } from './trial-slots.js'
+import { hasData, precedesStart } from './trial-slots.js'
 
 /**
  * The spec version of a slot's next task. While an update is held, slots that it has not reached stay on their version, and new
@@ -139,18 +137,14 @@ export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
  */
 function versionDuringTrial(context: RolloutContext, slot: number, tasks: readonly Task[]): number | undefined {
   const { view, trial, freshness, ranking } = context
-  const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, tasks)
+  const counted = trial?.left?.has(slot) ? tasks.filter((task) => !freshness.isCurrent(task)) : tasks
+  const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, counted)
   if (holder === undefined || freshness.isCurrent(holder)) return undefined
   if (ranking.isGood(holder.specVersion)) return holder.specVersion
   if (!trial?.isActive) return undefined
   if (!hasData(context, holder)) return lastGood(context.service.kept)?.specVersion
   const crashes = tasks.filter((task) => task.specVersion === holder.specVersion && endedByOwnFault(task))
   return crashes.length === 1 ? holder.specVersion : undefined
-}
-
-function hasData({ view, service }: RolloutContext, { specVersion }: Task): boolean {
-  const { task } = view.spec(service.id, specVersion) ?? {}
-  return task === undefined || hasOwnVolume(task) || mayHaveImageData(view, service, specVersion)
 }
 
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */

@@ -8,11 +8,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { supports } from '../../../model/capabilities.js'
 import type { Service } from '../../../model/spec/service.js'
 import { lastGood, type Rollout } from '../../../model/tasks/rollout.js'
-import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
+import { endedByOwnFault, isTerminal, type Task } from '../../../model/tasks/task.js'
+import { hasOwnVolume } from '../../../model/tasks/update-order.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
+import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
 import type { StoreView } from '../../../protocol/store/view.js'
-import { lacksNode, lastPlaced, lostCapacityEarlier } from '../../../scheduler/index.js'
+import { hasCapacityFor, lacksNode, lastPlaced, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { holderOf, viableTasks } from '../slots.js'
 import { membersOf } from '../stops/members.js'
@@ -44,13 +46,15 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
   const lowest = lowestSlotOf(view, id)
   const candidates: number[] = []
   const preferred: number[] = []
+  const unplaced: number[] = []
   let isLooping = false
   yield* inSteps(new Set([lowest, ...taskCounts.unsteady.unordered]), (slot) => {
     const tasks = [...view.tasksOfSlot(id, slot)].filter(({ desired }) => desired !== 'remove')
     if (tasks.length === 0) return
     if (triesVersion(view, rollout, slot, tasks)) {
       slots.add(slot)
-      isActive ||= !findsNoNode(context, tasks)
+      if (!findsNoNode(context, tasks) && !lostItsPlace(context, tasks, updated)) isActive = true
+      else if (mayLeaveTrial(context, rollout, tasks)) unplaced.push(slot)
       return
     }
     if (holdsUnprovenVersion(context, tasks) || isAboutToTry(context, tasks)) preferred.push(slot)
@@ -59,11 +63,14 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
       isLooping ||= !preferred.includes(slot) && tasks.slice(-3).filter(endedByOwnFault).length > 1
     }
   })
+  // The trial has moved on from these slots. They would otherwise begin a second one as soon as their node returns.
+  if (isActive)
+    return { slots: new Set([...slots].filter((slot) => !unplaced.includes(slot))), isActive, left: new Set(unplaced) }
   // A slot that is leaving the good version anyway has the least to lose, unless the good version keeps failing too.
   const first = candidates.find((slot) => preferred.includes(slot)) ?? preferred[0]
-  if (!isActive && first !== undefined && candidates.length > 0 && !isLooping) return { slots: slots.add(first), isActive: true }
+  if (first !== undefined && candidates.length > 0 && !isLooping) return { slots: slots.add(first), isActive: true }
   // The new version may be the fix for slots that are down, so they all get it unless another slot is trying it.
-  if (!isActive) for (const slot of candidates) slots.add(slot)
+  for (const slot of candidates) slots.add(slot)
   return { slots, isActive }
 }
 
@@ -102,6 +109,28 @@ function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): b
   // Without any ready node, no other slot could do better.
   if (nowMs < placedAfterReturnMs(view, tasks) || ![...view.nodes()].some(({ state }) => state === 'ready')) return false
   return lacksNode(view, tasks) || lostCapacityEarlier(view, tasks)
+}
+
+/** True if another slot's new task has taken the capacity that this slot's old task has freed, and there is no other. */
+function lostItsPlace(
+  { view, service, spec }: RolloutContext,
+  tasks: readonly Task[],
+  updated: readonly Pick<Task, 'node'>[],
+): boolean {
+  const last = lastPlaced(tasks)
+  if (last === undefined || !isTerminal(last.observed) || last.specVersion >= (service.rollout?.specVersion ?? 0)) return false
+  return updated.some(({ node }) => node === last.node) && !hasCapacityFor(view, service, spec, () => true)
+}
+
+/** False if the new version may be serving on the slot's lost node, or may have changed its data. */
+function mayLeaveTrial(context: RolloutContext, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
+  const placed = tasks.filter((task) => task.specVersion >= specVersion && task.node !== undefined)
+  return tasks.some((task) => task.specVersion < specVersion) && !placed.some((task) => isServing(task) || hasData(context, task))
+}
+
+export function hasData({ view, service }: RolloutContext, { specVersion }: Task): boolean {
+  const { task } = view.spec(service.id, specVersion) ?? {}
+  return task === undefined || hasOwnVolume(task) || mayHaveImageData(view, service, specVersion)
 }
 
 /** Until when the scheduler may be about to place a slot's task, because the slot's last node has just become ready. */
