@@ -91,6 +91,12 @@ export const disturbances = {
     s.mark(node, 'down', 'stopped')
     s.recordFact('lost', node, s.nowMs)
   },
+  /** The host announces its shutdown, and goes off while its tasks still count as running. */
+  leave(s, node) {
+    s.apply({ op: 'node.shutdown', id: node, isShuttingDown: true })
+    blame(s, node)
+    s.recordFact('lost', node, s.nowMs)
+  },
   /** The engine loses its containers, and rejects the immediate retry. */
   'restart-engine'(s, node) {
     blame(s, node)
@@ -163,7 +169,7 @@ function nodeFaultsIn(s: State): readonly string[] {
       const hasOther = nodes.some((other) => other.id !== id && other.availability === 'active' && !s.isFaulty(other.id))
       actions.push('reboot')
       if (hasOther && availability === 'active') actions.push('drain')
-      if (!s.isFaulty(id)) actions.push('shut-down', 'restart-engine', ...(hasOther ? ['lose', 'away'] : []))
+      if (!s.isFaulty(id)) actions.push('shut-down', 'restart-engine', ...(hasOther ? ['lose', 'away', 'leave'] : []))
     }
     return actions.map((action) => `${action} ${name}`)
   })

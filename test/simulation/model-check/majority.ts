@@ -44,9 +44,11 @@ function checkMajority(s: State, before: GroupBefore): void {
     s.service.stopped !== undefined ||
     s.tables.task(task.handle)?.desired === 'remove' ||
     s.nodeOf(task)?.drain?.isExpired === true
-  if (was.every((task) => left.has(`${task.service}.${task.slot}`) || isOrdered(task))) return
+  // A member whose host is shutting down stops in any case.
+  const stays = (task: Task): boolean => s.nodeOf(task)?.shutdownAtMs === undefined
+  if (was.filter(stays).every((task) => left.has(`${task.service}.${task.slot}`) || isOrdered(task))) return
   const majority = Math.floor((s.replicas + (s.scope.peers?.length ?? 0)) / 2) + 1
-  const lasting = membersOf(now.filter(({ observedAtMs }) => s.nowMs >= observedAtMs + ms.monitor))
+  const lasting = membersOf(now.filter((task) => stays(task) && s.nowMs >= task.observedAtMs + ms.monitor))
   // Of two members, one has to stop at some time.
   if (membersOf(was).size >= majority && lasting.size < Math.min(majority, s.replicas + (s.scope.peers?.length ?? 0) - 1))
     throw new Violation('a planned stop ends a majority')

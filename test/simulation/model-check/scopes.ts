@@ -3,6 +3,7 @@
  * that it tries in each. Each has a service `web`, which starts settled on a working version.
  *
  * `lose` makes a host unresponsive, `away` only its Docker engine, and `back` ends either. `elect` changes the leader.
+ * `leave` announces a shutdown, and then loses the host.
  */
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { ServiceShape } from '../../unit/control/orchestrator/bench-cluster.js'
@@ -80,7 +81,7 @@ export const scopes: Readonly<Record<string, Scope>> = {
   },
   members: {
     shape: { replicas: 3, update: stopFirst, task: { ...member, mounts: [volume] } },
-    actions: [...usual.filter((name) => name !== 'drain'), 'shut-down'],
+    actions: [...usual.filter((name) => name !== 'drain'), 'shut-down', 'leave'],
     ...members,
   },
   'members-web': { shape: { replicas: 3, update: startFirst, task: member }, nodes: 4, actions: usual, ...members },

@@ -27,6 +27,8 @@ interface Member {
   readonly isStranded?: boolean
   /** Its host or engine is to blame, and not its version. */
   readonly isAway?: boolean
+  /** It works, but its host is shutting down. */
+  readonly isLeaving?: boolean
   /** Its service's rollout is replacing it, and has a deadline for that. */
   readonly isUpdated: boolean
   /** It has had no task on a node before the service's last change. */
@@ -92,7 +94,8 @@ export class Members {
     if (own === undefined || own.state === 'down' || !isRouted(this.#ranking.view, task.service, task.specVersion))
       return undefined
     const others = this.#members.filter((each) => each !== own)
-    const missing = others.filter(({ state }) => state !== 'working')
+    // Members whose hosts shut down together must not wait for each other, or none would move in time.
+    const missing = others.filter(({ state, isLeaving }) => state !== 'working' || (isLeaving && !own.isLeaving))
     // Two sets of the same server may share a stack, so a service with a majority of its own must have lost that too.
     const replicas = this.#members.filter(({ service }) => service.id === task.service)
     if (!hasLostMajority(this.#members) || (replicas.length > 2 && !hasLostMajority(replicas))) return waitFor(missing)
@@ -182,9 +185,10 @@ function stateOf(
     return { state: 'unknown', why: 'is being replaced' }
   const isChecked = spec.task.health?.command !== undefined && ranking.of(task) === taskTier.good
   // A member whose host has just returned needs time to catch up too.
-  const returnedAtMs = view.node(task.node ?? '')?.stateAtMs ?? 0
+  const { stateAtMs: returnedAtMs = 0, shutdownAtMs } = view.node(task.node ?? '') ?? {}
   const untilMs = Math.max(returnedAtMs, isChecked ? 0 : trialFromMs(service, task.observedAtMs)) + policy.monitorMs
-  if (nowMs >= untilMs && (isChecked || ranking.hasPassedMonitor(task))) return { state: 'working' }
+  if (nowMs >= untilMs && (isChecked || ranking.hasPassedMonitor(task)))
+    return { state: 'working', ...(shutdownAtMs !== undefined && { isLeaving: true, why: 'is on a host that is shutting down' }) }
   return { state: 'unknown', why: 'has only just come up', ...(untilMs > nowMs && { untilMs }) }
 }
 

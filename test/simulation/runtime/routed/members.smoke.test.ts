@@ -106,6 +106,15 @@ for (const [layout, shapes] of Object.entries(layouts)) {
     t.strictSame([group.run().versions, group.fewest], [['v2', 'v2', 'v2'], 2])
   })
 
+  t.test(`${layout}: an update takes no second member from a host that is shutting down`, async (t) => {
+    const group = new Group(shapes)
+    const id = group.serving.at(-1)?.node ?? ''
+    group.apply({ op: 'node.shutdown', id, isShuttingDown: true })
+    group.deploy('bad').run(10)
+    group.nodeState(id, 'down')
+    t.equal(group.run(10).fewest, 2)
+  })
+
   t.test(`${layout}: a budget of 0 overrides the wait`, async (t) => {
     const group = new Group(shapes)
     group.nodeState(group.serving[0]?.node ?? '', 'down')
