@@ -35,7 +35,7 @@ import { asMoved } from '../mode/context.js'
 import { containerNotesOf, routedContainerWarnings } from '../mode/new-containers.js'
 import { admitLimits } from '../mode/unenforced-limits.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
-import { groupNotes } from '../routing/group-notes.js'
+import { groupNotes, renamedMemberWarnings } from '../routing/group-notes.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { rejectNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
@@ -162,7 +162,8 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const stopped = planStopped(services, current, o)
   rejectLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  if (!stale) rejectTakenAddresses(new ReleasePlanner(intentOf(written.services, services, o)), stack.name, current)
+  const planner = new ReleasePlanner(intentOf(written.services, services, o))
+  if (!stale) rejectTakenAddresses(planner, stack.name, current)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)
   const sharedVolumes = [
     ...sharedVolumeWarnings(stack.name, stack.services, current),
@@ -190,6 +191,11 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...(await containerNotesOf(flow, services.update, o)),
       ...routedContainerWarnings(written.services, routed),
       ...ofGroups,
+      ...renamedMemberWarnings(
+        current.map(({ spec }) => spec),
+        routed,
+        planner.takeovers,
+      ),
       ...periodicNotes(services),
       ...stopped.remarks,
       ...orphanNotes(orphans),

@@ -149,6 +149,20 @@ t.test('below feature level 9, routed networks are refused, and other files stil
   t.match(await peer.stacks.deploy(shop(undefined, dnsrr)), { unchanged: ['shop_app'] })
 })
 
+t.test('a plan warns that a rename stops members together', async (t) => {
+  const { stacks, skein } = await setUp(t)
+  const member = (volume: string) => ({ ...app, image: app.image.replace('/app', '/etcd'), volumes: [`${volume}:/data`] })
+  const file = (services: object) => ({
+    name: 'shop',
+    text: JSON.stringify({ name: 'shop', services, volumes: { a: {}, b: {} }, networks: { default: routed } }),
+  })
+  await stacks.deploy(file({ one: member('a'), two: member('b') }))
+  t.notMatch((await skein('stack plan --prune', file({ one: member('a'), two: member('b') }))).output, /a rename/)
+  t.match(await skein('stack plan --prune', file({ first: member('a'), second: member('b') })), {
+    output: /warning: shop_one, shop_two: a rename stops members at once/,
+  })
+})
+
 t.test('a plan names each group of members', async (t) => {
   const { skein } = await setUp(t)
   const member = { ...app, image: app.image.replace('/app', '/etcd') }
