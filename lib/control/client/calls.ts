@@ -4,6 +4,7 @@
  * progress until it is reached or fails.
  */
 import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { withoutUndefined } from '../../base/required-defined.js'
 import { warnerOf } from '../../model/call-warnings.js'
@@ -52,7 +53,8 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     // Validates the options, and builds the call's metadata: its request id, deadline and signal.
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
-    return await caller.call(method, readParams(method, params, name), head)
+    const result = caller.call(method, readParams(method, params, name), head)
+    return await (name === method ? result : result.catch((error: unknown) => rethrowAs(name, method, error)))
   }
   /** Like `follow`, and warns at once of a task that does not start. */
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
@@ -125,6 +127,12 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   const warn = (o: WarningOptions | undefined, code: WarningCode, text: string): void =>
     o?.onWarning === undefined ? warnings.ofResult(text, code) : warnerOf(o, code)(text)
   return { caller, clock, warnings, warn, checkWait, call, done, follow: followAndWarn, logs }
+}
+
+/** A refusal names the call that the user made, instead of the internal method. */
+function rethrowAs(name: string, method: string, error: unknown): never {
+  if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
+  throw new SkeinError(error.code, error.message.replace(`call ${method};`, `call ${name};`), error.detail)
 }
 
 /** Options of calls that may wait. */

@@ -126,9 +126,11 @@ export function releaseHandlers(
       const scaled = new Set(releases.slice(releases.indexOf(target)).flatMap((each) => each.scaled))
       const wasRecreated = ({ kind, name, id }: Release['uses'][number]): boolean =>
         kind !== 'network' && (view().payloadByName(kind, name, context.namespace)?.id ?? id) !== id
+      const newest = releases.at(-1) ?? target
       return {
         number: target.number,
-        isNewest: target === releases.at(-1),
+        isNewest: target === newest,
+        ...(evaluateRelease(view(), newest, store.time.peek()).outcome === 'succeeded' && { succeeded: newest.number }),
         isPartial: !isWritten(target) && !isRestorable(target) && !hasUnwritten(target),
         specs: specsOf(view(), target),
         reruns: specsOf(view(), target).flatMap((spec) => (runsAgain(view(), spec, context.namespace) ? spec.name : [])),

@@ -88,6 +88,8 @@ export interface StackRelease {
 export interface RollbackTarget {
   readonly number: number
   readonly isNewest: boolean
+  /** The number of the newest release, if that has succeeded. Older managers omit this. */
+  readonly succeeded?: number
   /** The release ended before it had written all its changes. Older managers omit this. */
   readonly isPartial?: boolean
   readonly specs: readonly ServiceSpec[]

@@ -70,6 +70,11 @@ async function restoredStack(
     const message = `${flow.name} needs feature level 5, and a manager runs an earlier release; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause: error })
   })
+  if (to === undefined && target.succeeded !== undefined)
+    flow.note(
+      'rollout',
+      `this undoes release ${target.succeeded}, which succeeded (a deploy that fails before it changes anything creates no release); to return to it, run skein stack rollback ${name} --to ${target.succeeded}`,
+    )
   if (target.isPartial)
     flow.warn(
       'rollout',

@@ -73,6 +73,19 @@ async function setUp(t: Test) {
   return { peer, state, cwd, write, cli }
 }
 
+t.test('a rollback says so if it undoes a release that succeeded', async (t) => {
+  const { write, cli } = await setUp(t)
+  for (const tag of [1, 2]) {
+    write({ web: { ...app, environment: [`TAG=${tag}`] } })
+    await cli('deploy --yes')
+  }
+  write({ web: { ...app, ports: ['none'] } })
+  await cli('deploy --yes', 1)
+  const [, back = ''] = /undoes release 2, which succeeded.* run skein (.+)/.exec(await cli('stack rollback shop')) ?? []
+  t.equal(back, 'stack rollback shop --to 2')
+  t.notMatch(await cli(back), /undoes/)
+})
+
 t.test('a plan and a deploy say why each service restarts, and mark those with volumes', async (t) => {
   const { state, cwd, write, cli } = await setUp(t)
   const more = { volumes: { data: {} }, secrets: { key: { file: 'key' } } }
@@ -174,6 +187,7 @@ t.test('compose kill and top', async (t) => {
   await t.rejects(peer.tasks.signal('shop_web', '0'), { code: 'ERR_SKEIN_INVALID_OPTION' })
   const viewer = (await peer.access.create({ name: 'viewer', role: 'viewer' })).key
   for (const line of ['restart web', 'kill -s HUP web', 'top']) t.match(await cli(`compose ${line}`, 1, viewer), /FORBIDDEN/)
+  t.match(await cli('stack plan', 1, viewer), 'may not call stacks.plan; that needs the role deployer')
   t.strictSame(state.signals, [])
 
   await cli('compose kill -s hup')
