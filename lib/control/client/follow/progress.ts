@@ -150,6 +150,8 @@ export function notConvergedText(
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const blocked = older.find((task) => hasReason(task, 'update-blocked'))
   const failed = lastFailure(service, tasks) ?? repeatedExit(service, tasks)
+  // A prepared successor's own state does not say what keeps its predecessor from stopping.
+  const held = waiting?.observed === 'ready' && older.length > 0 && failed === undefined ? service.rollout?.reason : undefined
   const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
   return (
     `${service.name}: ${running} of ${desired} tasks are running and up to date after ${Math.round(timeoutMs)} ms` +
@@ -158,7 +160,7 @@ export function notConvergedText(
     (isOnTrial ? ', but the trial period is not over' : '') +
     (service.why === undefined ? '' : `; ${service.why}`) +
     (blocked === undefined ? '' : `; ${blocked.name} is ${blocked.why}`) +
-    (waiting === undefined || isRetrying(waiting, failed) ? '' : `; ${waitingText(waiting)}`) +
+    (waiting === undefined || isRetrying(waiting, failed) ? '' : `; ${held || waitingText(waiting)}`) +
     (failed === undefined ? '' : `; ${failureText(service, failed)}${logsHint(failed)}`) +
     (ending.length === 0 ? '' : `; ${stillRunningText(ending)}`)
   )

@@ -10,6 +10,7 @@ import t from 'tap'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { progressOf } from '../../../../lib/control/client/follow/converge.js'
 import { followGoals } from '../../../../lib/control/client/follow/follow.js'
+import { notConvergedText } from '../../../../lib/control/client/follow/progress.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
@@ -172,6 +173,17 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
   t.equal(await lastLine({ observed: 'rejected', why: 'no such command' }), `${before} cannot start: no such command`)
   t.equal(await lastLine({ observed: 'starting', why: 'starting' }), `${before} is still starting`)
   t.equal(await lastLine({ observed: 'failed', why: 'exit code 1' }), `${before} failed: exit code 1 (skein task logs s.1.1)`)
+})
+
+t.test('the error says why a prepared successor waits', async (t) => {
+  const task = { name: 'db.1', slot: 1, why: 'prepared', away: false, updatedAt: new Date(0) }
+  const tasks = [
+    { ...task, generation: 1, specVersion: 1, current: false, observed: 'running', desired: 'running' },
+    { ...task, generation: 2, specVersion: 2, current: true, observed: 'ready', desired: 'ready' },
+  ]
+  const service = { name: 'db', spec: { task: {} }, specVersion: 2, rollout: { reason: 'waits for the member db.2' } }
+  const text = notConvergedText(service as never, tasks as never, { running: 0, desired: 1 } as never, 1_000, false)
+  t.match(text, /previous version; waits for the member db\.2$/)
 })
 
 t.test('a task that came back with its node counts, though its replacement has ended', async (t) => {
