@@ -107,7 +107,9 @@ export function findVolume(
   name: string,
 ): readonly [ManifestVolume, ManifestVolume] {
   const own = volumes.filter((each) => namespaceOf(each) === namespace)
-  const [volume, ...others] = own.filter((each) => isNamed(each, name))
+  const named = own.filter((each) => isNamed(each, name))
+  // Replicas that share a directory on one node have one archive, so there is nothing to choose.
+  const [volume, ...others] = named.filter(({ heldBy }) => !named.some(({ binding }) => binding === heldBy))
   if (volume === undefined) {
     const available = listOf(own.map((each) => each.name)) || 'none'
     const label = labelOf({ ...inNamespace(namespace), name })
