@@ -59,6 +59,10 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Vol
       } else if (isEntireStack && staying.length === 0 && !external.includes(name) && (isLabelled || isAmong(own)))
         retained.add(`volume ${name} stays, because no service of the files mounts it; skein volume rm ${name} deletes it`)
     }
+    // An image's VOLUME that was imported, restored or bound is not retired with its service.
+    for (const { name, binding } of volumes)
+      if (isSlotVolumeDisplayName(name) && binding === undefined && isOfReplica(name, specs))
+        retained.add(`volume ${name} stays, and the next deploy mounts its data again; skein volume rm ${name} deletes it`)
     for (const name of external) if (!declared?.includes(name)) retained.add(`volume ${name} stays, because it is external`)
     for (const mount of mounts) {
       if (mount.type === 'bind' && !mount.readOnly) retained.add(`${mount.source} stays on its node, and is no longer backed up`)
@@ -82,10 +86,13 @@ function directoriesOf(
   { stack, specs }: VolumeRemovalInput,
   leaving: ReadonlySet<string>,
 ): VolumeChoice['unbound'] {
-  const isOwn = (name: string): boolean => specs.some((spec) => name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))
   return volumes
-    .filter(({ name }) => isPath(name) && !isCopyPath(name) && !isSlotVolumeDisplayName(name) && isOwn(name))
+    .filter(({ name }) => isPath(name) && !isCopyPath(name) && !isSlotVolumeDisplayName(name) && isOfReplica(name, specs))
     .flatMap(({ name, services }) => (services.every((each) => leaving.has(each)) ? { name, stack } : []))
+}
+
+function isOfReplica(name: string, specs: readonly ServiceSpec[]): boolean {
+  return specs.some((spec) => name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))
 }
 
 /** True if the name is what a source such as `data-{{.Task.Slot}}` becomes for some task. */

@@ -85,3 +85,20 @@ t.test(
     t.strictSame([doomed.map(({ name }) => name), unseen], [['shop_files'], ['slot-2']])
   },
 )
+
+t.test("an image's VOLUME that outlives its service is reported, and one that is retired is not", async (t) => {
+  const listed = [
+    volume('/skein-image/data@shop_db.1', {}, ['shop_db']),
+    volume('/skein-image/data@blog_db.1', {}, ['blog_db']),
+    { name: '/skein-image/rows@shop_db.1', services: ['shop_db'], copies: [], binding: 'database' } as never,
+  ]
+  const specs = [{ name: 'shop_db', task: {} }] as never
+  t.strictSame(doomedVolumes(listed, [{ stack: 'shop', specs, isEntireStack: true, declared: [] }]), {
+    doomed: [],
+    unbound: [],
+    unseen: [],
+    kept: [
+      'volume /skein-image/data@shop_db.1 stays, and the next deploy mounts its data again; skein volume rm /skein-image/data@shop_db.1 deletes it',
+    ],
+  })
+})
