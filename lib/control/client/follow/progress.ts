@@ -237,7 +237,13 @@ function hasGivenUp({ specVersion }: Service, task: Task): boolean {
 
 /** A service in a crash loop shows running tasks most of the time, so only its last failure explains the problem. */
 export function lastFailure({ specVersion }: Service, tasks: readonly Task[]): Task | undefined {
-  const ofNow = tasks.filter((task) => task.specVersion === specVersion)
+  // A deploy that changes nothing also gives a failing service a new version, which inherits the restart delay.
+  const delayed = new Set(
+    tasks.flatMap(({ desired, slot, generation }) => (desired === 'ready' ? `${slot}.${generation - 1}` : [])),
+  )
+  const ofNow = tasks.filter(
+    (task) => task.specVersion === specVersion || (task.current && delayed.has(`${task.slot}.${task.generation}`)),
+  )
   return newestOf(ofNow.filter(({ observed }) => observed === 'failed' || observed === 'rejected'))
 }
 

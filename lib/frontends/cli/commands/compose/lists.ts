@@ -59,9 +59,9 @@ async function ps(
   return exitCodes.done
 }
 
-/** A task that is still starting counts too, because its state shows what it is waiting for. */
+/** A task that is still starting or waits for a restart counts too, because its state shows what it is waiting for. */
 function isUp({ observed, desired, finished }: Task): boolean {
-  return observed === 'running' || (!finished && desired === 'running' && !isTerminal(observed))
+  return observed === 'running' || (!finished && (desired === 'running' || desired === 'ready') && !isTerminal(observed))
 }
 
 function portsOf({ ports = [] }: Service): readonly string[] {
