@@ -19,7 +19,7 @@ export async function admitSecondWriters(
   for (const { spec, old, shared, decision } of writers) {
     const message = `${spec.name} and ${old.name}, which the files no longer name, would both write to ${shared.join(', ')}; deploy with --prune to replace ${old.name} (--remove-orphans in skein compose), or keep it in the files to share the data`
     if (!shareVolumes && (decision === 'reject' || (decision === 'if-database' && (await holdsDatabase(flow, shared))))) {
-      const rejection = `${message}; --share-volumes allows both; nothing was changed`
+      const rejection = `${message}; skein deploy --share-volumes allows both; nothing was changed`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', rejection, { what: 'volume', reason: 'in-use' })
     }
     warnings.push(message)

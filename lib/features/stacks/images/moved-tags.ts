@@ -37,7 +37,7 @@ export async function movedTagWarnings(
 
 /** Only the engine's build cache keeps an unchanged build's image the same, so a prune is enough to restart a database. */
 const rebuildAdvice =
-  "unchanged files do that too once Docker's build cache is pruned, so deploy with --no-build to keep running images, or name only the other services with --service"
+  "unchanged files do that too once Docker's build cache is pruned, so deploy with --no-build to keep running images, or name only the other services (--service in skein deploy)"
 
 /** For a plan, and a deploy that can still be declined. */
 export async function warnOfPlannedBuilds(flow: Workflow, rebuilt: readonly Service[]): Promise<void> {

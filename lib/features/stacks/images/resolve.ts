@@ -15,6 +15,7 @@ import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { DeployFence } from '../../../model/stacks/release.js'
 import { builderPrefix, pinOf, withConstraint, withPin } from '../../../model/stacks/retained-service.js'
+import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { BuildSpec, BuiltImage } from '../../../protocol/contract/data/images.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -96,6 +97,8 @@ export async function withImagePinned(
   const request = {
     name,
     ...(mode && { mode }),
+    // Tasks in Compose mode never fail over, so they need no warning about that.
+    ...(modeOfService(spec) === 'compose' && { labels: { [modeLabels.mode]: 'compose' } }),
     ...(placement && { placement }),
     task: { image, ...(driver && { driver }), ...(localImage && { localImage }), ...(mounts && { mounts }) },
   }

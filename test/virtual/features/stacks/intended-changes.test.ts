@@ -21,11 +21,13 @@ async function setUp(t: Test) {
     digest: digestOf(1),
     starts: 0,
     signals: [] as string[],
+    imageVolumes: [] as string[],
     unenforced: [] as NonNullable<EngineCalls['surveyHost'][1]['unenforced']>,
     ofCompose: [] as EngineCalls['listUnnamedVolumes'][1],
   }
   const exits = new EventEmitter()
   const functions = {
+    crash: () => Promise.reject(new Error('bad settings')),
     async serve({ signal }: { readonly signal: AbortSignal }) {
       state.starts++
       await Promise.race([once(signal, 'abort'), once(exits, 'exit')])
@@ -35,7 +37,7 @@ async function setUp(t: Test) {
   const calls: Partial<EngineStore['calls']> = {
     surveyHost: async () => ({ machines: [], networks: [], unenforced: state.unenforced }),
     listVolumes: async () => [],
-    findImage: async () => ({}),
+    findImage: async () => (state.imageVolumes.length === 0 ? {} : { volumes: state.imageVolumes }),
     askRegistry: async () => ({ type: 'found', digest: state.digest }),
     startBuild: async () => null,
     feedBuild: async () => true,
@@ -191,4 +193,31 @@ t.test('a container that takes its time to exit on a signal stays stopped too', 
   t.match(await peer.services.get('shop_web'), { running: 1, stopped: undefined })
   t.match(await cli('compose kill -s TERM web'), 'got SIGTERM, and stopped')
   t.match(await peer.services.get('shop_web'), { running: 0, stopped: Object })
+})
+
+t.test('the preview of a service with a build and no image name says that its image is built', async (t) => {
+  const { write, cli } = await setUp(t)
+  write({ web: { build: '.', command: 'serve' }, db: { ...app, build: '.' } })
+  const said = await cli('deploy --yes')
+  t.match(said, '+ shop_web: the image that is built\n')
+  t.match(said, `+ shop_db: ${app.image}`)
+})
+
+t.test("only a stack that can fail over is warned that an image's VOLUME stays behind", async (t) => {
+  const { state, write, cli } = await setUp(t)
+  state.imageVolumes = ['/data']
+  write({ cache: app })
+  t.match(await cli('stack plan'), /does not follow the task/)
+  t.notMatch(await cli('compose up -d'), /does not follow the task/)
+})
+
+t.test('compose ps lists a service that waits for its restart, and a wait that times out names the crash', async (t) => {
+  const { peer, write, cli } = await setUp(t)
+  write({ web: { ...app, command: 'crash', restart: 'always' } })
+  await cli('compose up -d', 124)
+  await eventually('the replica waits for its restart', async () =>
+    (await peer.tasks.list()).items.some(({ desired, observed }) => desired === 'ready' && observed === 'ready'),
+  )
+  t.match(await cli('compose ps'), /shop_web\.1 .*delayed by/)
+  for (const round of [1, 2, 3]) t.match(await cli('compose up -d', 124), /NOT_CONVERGED.*bad settings/, `round ${round}`)
 })

@@ -69,7 +69,11 @@ export function restartLines({ restarts }: StackDiff): readonly string[] {
 function changeLines(diff: StackDiff): readonly string[] {
   return [
     ...definitionLines(diff),
-    ...diff.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
+    ...diff.create.map(({ name, task }) => {
+      // A build without `image` names its image after the service.
+      const isUnnamed = task.image === name && diff.builds.some(({ service }) => service === name)
+      return `+ ${name}: ${isUnnamed ? 'the image that is built' : (task.image ?? commandText(task.command ?? []))}`
+    }),
     ...diff.update.flatMap(({ current, spec }) => [
       `~ ${spec.name}`,
       ...settingDifferences(current.spec, spec).map(({ text }) => `    ${text}`),
