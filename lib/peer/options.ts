@@ -181,7 +181,11 @@ const dnsCommandMessage = 'expected a program and its arguments, as a list such 
 
 const schema = v.strictObject({
   dir: v.optional(v.pipe(v.string(), v.nonEmpty('expected a path'))),
-  join: v.optional(v.union([v.string(), v.function()], 'expected a join string or a function that gives one')),
+  join: v.optional(
+    v.union([v.string(), v.function()], ({ input }) => {
+      return `expected a join string or a function that gives one${input instanceof Promise ? ', got a promise; await it first' : ''}`
+    }),
+  ),
   passphrase: v.optional(
     v.union(
       [v.pipe(v.string(), v.nonEmpty('expected a passphrase')), v.function()],
@@ -288,7 +292,8 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'advertise', got: options.advertise })
   }
   if (options.expect !== undefined && options.join === undefined) {
-    const message = 'expect: needs join, with a bootstrap token (skein token new) and the addresses where the others are met'
+    const message =
+      "expect: needs a join string, but join is undefined; if it comes from an environment variable, set that in this shell. The form is skein://TOKEN@host:port,host:port, with a token from skein token new and the peers' addresses"
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'expect', got: options.expect })
   }
   // Resolve the path now, because the app may change its working directory.

@@ -184,8 +184,10 @@ export function pendingReasonOf(view: StoreView, task: Task, report: PlacementRe
   if ([...view.tasksOfSlot(task.service, task.slot)].some(isStopping))
     return { code: 'other', detail: `waits for the previous task to stop, and to release port ${port}` }
   if (spec === undefined || isContainer(spec.task)) return reason
-  const advice = 'for several processes on a node, publish the port without a target (-p published=8080), and listen on $PORT'
-  return { ...reason, detail: `${reason.detail}; ${advice}` }
+  const routed = spec.routes?.map(({ portIndex }) => spec.ports?.[portIndex])
+  const isOfRoute = routed?.some((each) => each?.published === undefined && `${each?.target}/tcp` === port)
+  const advice = isOfRoute ? "omit the route's port" : 'publish the port without a target (-p published=8080)'
+  return { ...reason, detail: `${reason.detail}; for several processes on a node, ${advice}, and listen on $PORT` }
 }
 
 function obstacleOf(reason: PlacementReason): PlacementObstacle {

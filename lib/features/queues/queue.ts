@@ -20,7 +20,7 @@ import type { Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { headOf, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { termsOf, unexpectedOptionError } from '../coordination/duty-options.js'
+import { invalidOptionError, termsOf, unexpectedOptionError } from '../coordination/duty-options.js'
 import { holderOf, type LeaseProvider } from '../coordination/lease-provider.js'
 import { subscribeToEvents } from './activity/event-stream.js'
 import { JobAdder } from './adder.js'
@@ -73,7 +73,8 @@ export function createQueue<Data = unknown, Result = unknown>(
 ): Queue<Data, Result> {
   const defaults = copyInput(jobDefaults)
   const holder = holderOf(cluster)
-  if (holder === undefined) throw unexpectedOptionError('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
+  if (holder === undefined)
+    throw invalidOptionError('createQueue', 'cluster', 'expected a peer or a client as the first argument; await it first')
   const label = `queue ${nameOf('createQueue', 'name', name)}`
   rejectUnknownOptions(label, defaults, defaultOptions)
   /** Called only to validate the defaults. */

@@ -2,12 +2,14 @@
  * The state of one CLI command, and how it finds its cluster: from flags, environment variables, a saved context, or the control
  * file in a local peer's data directory.
  */
+
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { codeOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { pathArgument } from '../../base/text/command-text.js'
 import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
@@ -158,7 +160,7 @@ export class CliSession implements AsyncDisposable {
       if (hint !== undefined && hasNoResponse && this.output.options.format === 'table') this.output.print(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
-      const message = `${error.message}; the peer of ${dir} appears to have stopped: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${dir}\``} (if it runs with --listen none, its managers are not responding)`
+      const message = `${error.message}; the peer of ${dir} appears to have stopped: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${pathArgument(dir)}\``} (if it runs with --listen none, its managers are not responding)`
       throw new SkeinError(error.code, message, error.detail, { cause: error })
     } finally {
       this.signal.removeEventListener('abort', giveUp)
@@ -261,7 +263,7 @@ async function controlUrl(deps: CliDeps, options: SessionFlags): Promise<{ reado
  * a second cluster. sudo drops SKEIN_DIR, so the advice uses `--dir`.
  */
 function localHint(dir: string, error: unknown): string {
-  if (codeOf(error) === 'EACCES') return `the peer belongs to another user, so run sudo skein … --dir ${dir}`
+  if (codeOf(error) === 'EACCES') return `the peer belongs to another user, so run sudo skein … --dir ${pathArgument(dir)}`
   if (!existsSync(installedDir)) return 'start one with `skein up`'
   if (dir === installedDir) return 'start the installed peer with sudo systemctl start and the name of its unit'
   return `connect to the peer that is installed on this machine with sudo skein … --dir ${installedDir}`

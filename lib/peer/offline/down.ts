@@ -5,7 +5,7 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { persistentProxiesOf } from '../../runtime/ingress/index.js'
 import { removeRoutesOf } from '../../runtime/routed/index.js'
 import { readIdentity, type StateDir, stateDirAt } from '../directory/state-dir.js'
@@ -57,6 +57,11 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
       containers: [...new Set([...(byPeer?.containers ?? []), ...removed])],
       proxies: Math.max(byPeer?.proxies ?? 0, proxies.count),
     }
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
+    const peer = byPeer === undefined ? 'no peer was running' : 'the peer has stopped'
+    const message = `${peer}, but containers may remain: ${error.message}. Then run skein down again`
+    throw new SkeinError(error.code, message, error.detail, { cause: error })
   } finally {
     await proxies.end()
   }

@@ -3,6 +3,7 @@
  * written atomically. With a passphrase, its contents are encrypted (sealed).
  * Source: scrypt after RFC 7914, parameters N = 2^15, r = 8, p = 1: about a tenth of a second and 32 MB per guess.
  */
+
 import { randomBytes, scrypt } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,6 +11,7 @@ import { promisify } from 'node:util'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
 import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
+import { pathArgument } from '../../base/text/command-text.js'
 import type { Access } from '../../model/nodes/access.js'
 import { type KeyPair, readPrivateKey, writePrivateKey } from './keys.js'
 import { seal, sealKeyBytes, unseal } from './seal.js'
@@ -167,7 +169,7 @@ export class KeyStore {
     // Do not suggest `skein unlock` after a wrong passphrase: the user may be running that very command.
     const hint = tried
       ? 'give the right one (option `passphrase`, env SKEIN_PASSPHRASE)'
-      : `give the passphrase (option \`passphrase\`, env SKEIN_PASSPHRASE), or take the lock off with \`skein unlock --dir ${this.#dir}\``
+      : `give the passphrase (option \`passphrase\`, env SKEIN_PASSPHRASE), or take the lock off with \`skein unlock --dir ${pathArgument(this.#dir)}\``
     const message = `the keys in ${this.#dir} are locked: ${what}; ${hint}`
     return new SkeinError('ERR_SKEIN_LOCKED', message, { dir: this.#dir, tried })
   }

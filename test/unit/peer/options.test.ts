@@ -47,6 +47,11 @@ for (const [what, option, options] of rejected) {
   })
 }
 
+t.test('the errors for a missing or unawaited join string name that mistake', async (t) => {
+  t.throws(() => resolve({ join: Promise.resolve('skein://secret@a:1') }), { message: /^join: .*got a promise; await it first$/ })
+  t.throws(() => resolve({ join: undefined, expect: 3 }), { message: /join is undefined.*environment variable/ })
+})
+
 t.test('errors omit values that may be secrets', (t) => {
   for (const options of [{ passphrase: 20240131 }, { join: 20240131 }]) {
     try {

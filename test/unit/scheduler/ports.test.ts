@@ -65,3 +65,12 @@ t.test("a process that needs its own service's port is told whether to wait, or 
   cluster.apply({ op: 'tasks.desire', tasks: [old.handle], desired: 'shutdown' })
   t.equal(detailOf({ ...pending, slot: old.slot }), 'waits for the previous task to stop, and to release port 80/tcp')
 })
+
+t.test("a process whose route names a port is told to omit the route's port", async (t) => {
+  const cluster = twoNodes()
+  const web = cluster.service('web', { replicas: 3, routes: [{ host: 'example.com', port: 3000 }] })
+  cluster.settleWithin()
+  const [report] = planPlacement(cluster.tables, cluster.nowMs).explanations.values()
+  const pending = cluster.tasks(web).find(({ node }) => node === undefined) as Task
+  t.match(report && pendingReasonOf(cluster.tables, pending, report).detail, /omit the route's port, and listen on \$PORT/)
+})

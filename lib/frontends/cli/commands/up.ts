@@ -2,12 +2,14 @@
  * `skein up`: runs a peer (one node of a cluster) in the foreground until it is signalled or fails. It turns the flags into
  * `createPeer` options, prints how to reach the peer, and exits with a code that tells a supervisor whether a restart can help.
  */
+
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { debugLogger, logLine } from '../../../base/loggers.js'
+import { pathArgument } from '../../../base/text/command-text.js'
 import { escapeControls } from '../../../base/text/escape-controls.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
 import { rootRejectionReason } from '../../../peer/directory/owner.js'
@@ -315,7 +317,7 @@ async function printReady(
   // Commands with `--dir` connect through a control file that holds a credential. A peer with a passphrase writes one only if a
   // memory file system is available.
   const hasControlFile = passphraseIn(deps) === undefined || (await deps.hasMemory())
-  const inviteHint = hasControlFile ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
+  const inviteHint = hasControlFile ? `skein invite manager --dir ${pathArgument(dir)}` : 'start it again with --invite'
   const invite = isManager && showsJoinStrings ? await joinStrings(deps, peer, inviteHint) : undefined
   if (format === 'json') {
     const ready = {
@@ -345,7 +347,7 @@ async function printReady(
   if (peer.monitoring)
     lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz, /servingz)`)
   lines.push(
-    `  check it:         skein status ${hasControlFile ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`,
+    `  check it:         skein status ${hasControlFile ? `--dir ${pathArgument(dir)}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`,
   )
   deps.stdout.write(`${lines.map(escapeControls).join('\n')}\n`)
 }

@@ -226,8 +226,9 @@ export const ttlSchema = v.optional(
   v.pipe(v.number(ttlMessage), v.integer(ttlMessage), v.minValue(1, ttlMessage), v.maxValue(ttlMsMax, ttlMessage)),
 )
 const condition = v.optional(v.union([count, v.literal('absent')]))
-const requiredValue = v.custom<Uint8Array>(bytes.check, 'expected a string or a Uint8Array')
-const value = v.optional(requiredValue)
+const valueMessage = 'expected a string or a Uint8Array'
+const putValue = v.custom<Uint8Array>(bytes.check, `${valueMessage}; store a number or an object with putJson`)
+const value = v.optional(v.custom<Uint8Array>(bytes.check, valueMessage))
 const check = v.strictObject({ key, version: condition, value })
 /** Without `value`, the key is deleted. `lease` makes it ephemeral: it is deleted when that lease of the writer ends. */
 const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v.pipe(v.string(), v.maxLength(128))) })
@@ -272,7 +273,7 @@ export const kvMethods = {
     isQueued: true,
   }),
   'kv.put': defineMethod({
-    params: v.strictObject({ key, value: requiredValue, ifVersion: condition }),
+    params: v.strictObject({ key, value: putValue, ifVersion: condition }),
     result: returns<Version>(),
     target: ['key'],
     access: 'everybody',

@@ -90,7 +90,7 @@ async function usableDir(task: Assigned, dir: string): Promise<string> {
 
 async function usableFile(task: Assigned, name: string, file: string): Promise<string> {
   const kind = await kindOf(file)
-  if (kind === 'none') throw rejected(task, `command "${name}" not found (looked for ${file})`)
+  if (kind === 'none') throw rejected(task, `command "${name}" not found (looked for ${file})${wordsHint(name)}`)
   if (kind === 'dir') throw rejected(task, `command "${name}" is a directory (${file})`)
   if (!(await isExecutable(file))) throw rejected(task, `command "${name}" is not executable (chmod +x ${file})`)
   return file
@@ -106,7 +106,11 @@ async function findOnPath(task: Assigned, name: string, path: string, workingDir
     unusable ??= file
   }
   if (unusable !== undefined) throw rejected(task, `command "${name}" is not executable (chmod +x ${unusable})`)
-  throw rejected(task, `command "${name}" not found on PATH`)
+  throw rejected(task, `command "${name}" not found on PATH${wordsHint(name)}`)
+}
+
+function wordsHint(name: string): string {
+  return name.includes(' ') ? '; pass the program and each argument as separate words' : ''
 }
 
 async function kindOf(path: string): Promise<'file' | 'dir' | 'none'> {

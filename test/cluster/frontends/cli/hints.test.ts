@@ -6,6 +6,7 @@ import t from 'tap'
 import { flagAlternatives } from '../../../../lib/frontends/cli/flag-alternatives.js'
 import { commandEquivalents } from '../../../../lib/frontends/cli/hints.js'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
+import { createPeer } from '../../../../lib/index.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
 t.test('every suggested command exists, and its parser accepts the suggestion', async (t) => {
@@ -70,6 +71,14 @@ t.test('skein down without a peer points to skein stack rm', async (t) => {
   const deps = fakeDeps({ cwd: t.testdir(), env: {} })
   t.equal(await run(deps, 'down'), 1)
   t.match(deps.err(), /ERR_SKEIN_DIR_UNUSABLE.*`skein stack rm STACK`/)
+})
+
+t.test('skein down says what it has done and what is left if Docker is down', async (t) => {
+  const dir = t.testdir()
+  await (await createPeer({ dir })).stop()
+  const deps = fakeDeps({ env: { SKEIN_DIR: dir } })
+  t.equal(await run(deps, `down --docker ${dir}/none.sock`), 5)
+  t.match(deps.err(), /no peer was running, but containers may remain: the Docker engine .* run skein down again/)
 })
 
 t.test("every one of Docker's flags in the table is a usage error that names the alternative", async (t) => {

@@ -119,6 +119,16 @@ t.test(
   },
 )
 
+t.test('the suggested commands can be pasted if the directory has a space in its name', async (t) => {
+  const { deps, ready } = fakePeer({}, { cwd: '/srv/my app', tty: false })
+  const code = run(deps, 'up')
+  await ready
+  deps.signal('SIGINT')
+  await code
+  t.match(deps.out(), "skein invite manager --dir '/srv/my app/.skein'")
+  t.match(deps.out(), "skein status --dir '/srv/my app/.skein'")
+})
+
 t.test('join strings are not written to a log without --invite', async (t) => {
   const start = async (line: string, tty: boolean): Promise<string> => {
     const { deps, ready } = fakePeer({}, { tty })

@@ -94,3 +94,7 @@ t.test('an error names the public call and its own option, not the underlying RP
   t.throws(() => services.logs('web', { tail: -1 }), rejection('services.logs', 'tail'))
   t.same(sent, [])
 })
+
+t.test('kv.put points to putJson for a value that is neither text nor bytes', async (t) => {
+  for (const value of [1, { theme: 'dark' }]) await t.rejects(open().kv.put('k', value as never), { code, message: /putJson/ })
+})

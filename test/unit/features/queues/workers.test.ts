@@ -253,6 +253,7 @@ t.test('bad input is refused by name, and nothing is sent', async (t) => {
     [() => queue.work(() => 1, { concurrency: 0 }), /work: concurrency/],
     [() => createQueue(a.app, ''), /createQueue: name/],
     [() => createQueue({} as never, 'q'), /a peer or a client/],
+    [() => createQueue(Promise.resolve(a.app) as never, 'q'), /await it first/],
   ]
   for (const [action, message, code = 'INVALID_OPTION'] of cases)
     await t.rejects(async () => await action(), { message, code: `ERR_SKEIN_${code}` }, message.source)

@@ -2,8 +2,10 @@
  * `skein backup`, which writes the cluster state to an encrypted file or takes an off-site backup, and `skein restore`, which
  * bootstraps a new cluster's data directory from such a file.
  */
+
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { pathArgument } from '../../../../base/text/command-text.js'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import { invalidOption } from '../../../../model/options.js'
 import type { RestoredCluster } from '../../../../peer/offline/restore.js'
@@ -79,7 +81,7 @@ async function restore(
     ? restoreChunks(stdinOf(session.deps), 'stdin', options)
     : restoreBackup(resolve(session.deps.cwd, input), options))
   for (const text of restored.warnings ?? []) session.output.warn(text)
-  const start = `start its first manager, ${restored.name}, which prints how to join other nodes: skein up --dir ${dir}`
+  const start = `start its first manager, ${restored.name}, which prints how to join other nodes: skein up --dir ${pathArgument(dir)}`
   session.output.value(restored, restoredClusterLines(restored).toSpliced(2, 0, printable(start)), dir)
   return exitCodes.done
 }

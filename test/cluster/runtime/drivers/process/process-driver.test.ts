@@ -58,6 +58,14 @@ t.test('the error for a missing command says where it was searched for', async (
     await t.rejects(driver.prepare(task(spec), neverAborted), { code: 'ERR_SKEIN_TASK_REJECTED', message }, message)
   }
   await rejects({ command: ['foo-nowhere'] }, 'command "foo-nowhere" not found on PATH')
+  await rejects(
+    { command: ['node app.js'] },
+    'command "node app.js" not found on PATH; pass the program and each argument as separate words',
+  )
+  await rejects(
+    { command: ['node src/app.js'], workingDir: dir },
+    `command "node src/app.js" not found (looked for ${dir}/node src/app.js); pass the program and each argument as separate words`,
+  )
   await rejects({ command: ['sh'], env: { PATH: dir } }, 'command "sh" not found on PATH')
   await rejects(
     { command: ['plain.txt'], env: { PATH: dir } },
