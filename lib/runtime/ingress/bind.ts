@@ -38,13 +38,18 @@ export function isTaken(error: unknown): boolean {
   return (error as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE'
 }
 
+const routePortHints: Readonly<Record<number, string>> = {
+  80: ' (for routes, restart with skein up --http-port 8080)',
+  443: ' (for routes, restart with skein up --https-port 8443)',
+}
+
 export function describeBindError(claim: PortClaim, nodeName: string, error: unknown): string {
   const port = `port ${formatClaim(claim)}`
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':
       return `${port} ${driverPhrases.portTaken(nodeName)}: it is in use by another process; stop that process, or choose another port`
     case 'EACCES':
-      return `${port} ${driverPhrases.portPrivileged(nodeName)}; give the peer CAP_NET_BIND_SERVICE, or choose a port from 1024`
+      return `${port} ${driverPhrases.portPrivileged(nodeName)}; give the peer CAP_NET_BIND_SERVICE, or choose a port from 1024${routePortHints[claim.port] ?? ''}`
     case 'EADDRNOTAVAIL':
       return `${port} on node ${nodeName} cannot be opened: the node has no such address`
     default:

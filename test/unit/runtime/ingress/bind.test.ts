@@ -139,3 +139,10 @@ t.test('there is no extra bind on Linux, for one address, or for port 0', async 
   await bindOnce({ port: 0 })
   t.equal(binds().length, 3)
 })
+
+t.test('a peer without privileges is told which flag moves the ports of routes', async (t) => {
+  const errorFor = (port: number) => describeBindError({ port, protocol: 'tcp' }, 'n1', { code: 'EACCES' })
+  t.match(errorFor(80), /skein up --http-port 8080/)
+  t.match(errorFor(443), /skein up --https-port 8443/)
+  t.notMatch(errorFor(25), /skein up/)
+})
