@@ -37,7 +37,10 @@ export const reasonsByCode: { readonly [Code in CodeWithReason]: Reasons<Code> }
     ],
     'not-empty': ['no', 'The namespace or directory is not empty.'],
     'quorum-at-risk': ['no', 'The change would leave the cluster without a majority of managers.'],
-    'availability-at-risk': ['no', 'The change would take a service below `availability.minRunning`.'],
+    'availability-at-risk': [
+      'no',
+      'The change would take a service below `availability.minRunning`, or leave clustered software without a majority.',
+    ],
     'node-active': ['no', 'The node is still running, or is the leader.'],
     'node-unavailable': ['no', 'The node is down, or accepts no connections.'],
     'node-not-removed': ['no', 'The peer has stopped, but its node may still be listed. Remove the node.'],

@@ -35,8 +35,9 @@ import { asMoved } from '../mode/context.js'
 import { containerNotesOf, routedContainerWarnings } from '../mode/new-containers.js'
 import { admitLimits } from '../mode/unenforced-limits.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
-import { groupNotes, renamedMemberWarnings } from '../routing/group-notes.js'
+import { groupNotes } from '../routing/group-notes.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
+import { admitRenamedMembers } from '../routing/renamed-members.js'
 import { rejectNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
 import { type AppliedMode, applyMode, firewallWarnings, type ModeOptions } from './apply-mode.js'
@@ -164,6 +165,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
   const planner = new ReleasePlanner(intentOf(written.services, services, o))
   if (!stale) rejectTakenAddresses(planner, stack.name, current)
+  const ofRenames = admitRenamedMembers(planner.intent, current, routed)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)
   const sharedVolumes = [
     ...sharedVolumeWarnings(stack.name, stack.services, current),
@@ -191,11 +193,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...(await containerNotesOf(flow, services.update, o)),
       ...routedContainerWarnings(written.services, routed),
       ...ofGroups,
-      ...renamedMemberWarnings(
-        current.map(({ spec }) => spec),
-        routed,
-        planner.takeovers,
-      ),
+      ...ofRenames,
       ...periodicNotes(services),
       ...stopped.remarks,
       ...orphanNotes(orphans),

@@ -28,19 +28,3 @@ export async function groupNotes(
     return { type: 'note', about: 'rollout', text }
   })
 }
-
-/**
- * Warns of members that stop because another service takes their volume or port. The rule for members does not hold those back.
- * @param current The services of the namespace before the deploy.
- */
-export function renamedMemberWarnings(
-  current: readonly ServiceSpec[],
-  routed: readonly string[],
-  takeovers: readonly { readonly name: string }[],
-): readonly Remark[] {
-  return groupsOf(current, routed).flatMap((group) => {
-    const names = group.map(({ name }) => name).filter((name) => takeovers.some((each) => each.name === name))
-    const text = `${names.join(', ')}: a rename stops members at once, without waiting for the rest of their group; to keep the majority, rename one member in each deploy, and only while all work`
-    return names.length === 0 ? [] : { type: 'warning', about: 'rollout', text }
-  })
-}
