@@ -8,7 +8,12 @@ import { isFailing } from '../../../model/spec/health.js'
 import type { Service } from '../../../model/spec/service.js'
 import { isUnderWay, trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { followsMemberRule, groupOf, isRouted } from '../../../protocol/store/resources/routed/groups.js'
+import {
+  followsMemberRule,
+  groupOf,
+  isRouted,
+  membersAwaitingSuccessor,
+} from '../../../protocol/store/resources/routed/groups.js'
 import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
 import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-predicates.js'
 import { TaskRanking, taskTier } from './task-ranking.js'
@@ -149,7 +154,7 @@ function tasksBySlot({ view, service, spec }: TaskRanking): ReadonlyMap<number, 
   const slots = new Map<number, Task[]>()
   for (const task of view.tasksOfService(service.id))
     if (task.desired !== 'remove' && slots.get(task.slot)?.push(task) === undefined) slots.set(task.slot, [task])
-  const count = spec.mode.isGlobal ? 0 : spec.mode.replicas
+  const count = spec.mode.isGlobal ? 0 : spec.mode.replicas || membersAwaitingSuccessor(view, service)
   for (let slot = 1; slots.size < count; slot++) if (!slots.has(slot)) slots.set(slot, [])
   // A helper that has done its work, such as one that creates Kafka's topics, only shares the server's image.
   for (const [slot, tasks] of slots) if (spec.restart.when !== 'any' && tasks.at(-1)?.observed === 'complete') slots.delete(slot)

@@ -3,8 +3,10 @@
 import { supports } from '../../../../model/capabilities.js'
 import { groupKeyOf, hasSeveralMembers } from '../../../../model/routed/groups.js'
 import type { Service } from '../../../../model/spec/service.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { hasEnded, lastGood } from '../../../../model/tasks/rollout.js'
-import { namespaceOf } from '../../../../model/tenants/namespace.js'
+import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import { chosenReplicas, isSetAside } from '../../../../model/traffic/handover.js'
 import type { StoreView } from '../../view.js'
 import { routedNetworksOf } from './queries.js'
 
@@ -25,6 +27,19 @@ export function groupOf(view: StoreView, service: Service): readonly Service[] |
 /** True if the rule for members applies to the service's own stops. An explicit budget replaces it. */
 export function followsMemberRule(view: StoreView, service: Service): boolean {
   return service.spec.availability === undefined && groupOf(view, service) !== undefined
+}
+
+/**
+ * How many members a deploy has stopped for a successor that does not exist yet, or no longer does. Their service is scaled to
+ * zero meanwhile, but the other members still count them.
+ */
+export function membersAwaitingSuccessor(view: StoreView, { spec, namespace }: Service): number {
+  const stack = spec.labels?.[stackLabel]
+  if (stack === undefined || !isSetAside(spec)) return 0
+  const { run } = view.releasesOf({ stack, ...inNamespace(namespace) }).findLast((each) => each.run) ?? {}
+  const takeover = run?.takeovers.find(({ name }) => name === spec.name)
+  const successors = takeover?.successors.flatMap((name) => view.serviceByName(name, namespace) ?? [])
+  return successors?.every((each) => isSetAside(each.spec)) ? (chosenReplicas(spec) ?? 0) : 0
 }
 
 export function isRouted(view: StoreView, service: string, specVersion: number): boolean {
