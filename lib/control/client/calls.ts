@@ -54,7 +54,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
     const result = caller.call(method, readParams(method, params, name), head)
-    return await (name === method ? result : result.catch((error: unknown) => rethrowAs(name, method, error)))
+    return await (name === method ? result : result.catch((error: unknown) => rethrowAs(name, error)))
   }
   /** Like `follow`, and warns at once of a task that does not start. */
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
@@ -129,10 +129,10 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   return { caller, clock, warnings, warn, checkWait, call, done, follow: followAndWarn, logs }
 }
 
-/** A refusal names the call that the user made, instead of the internal method. */
-function rethrowAs(name: string, method: string, error: unknown): never {
+/** The cluster's refusal names only the internal method, so this adds the call that the user made. */
+function rethrowAs(name: string, error: unknown): never {
   if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
-  throw new SkeinError(error.code, error.message.replace(`call ${method};`, `call ${name};`), error.detail)
+  throw new SkeinError(error.code, `${name} was refused: ${error.message}`, error.detail)
 }
 
 /** Options of calls that may wait. */

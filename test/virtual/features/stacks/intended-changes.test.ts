@@ -189,7 +189,7 @@ t.test('compose kill and top', async (t) => {
   await t.rejects(peer.tasks.signal('shop_web', '0'), { code: 'ERR_SKEIN_INVALID_OPTION' })
   const viewer = (await peer.access.create({ name: 'viewer', role: 'viewer' })).key
   for (const line of ['restart web', 'kill -s HUP web', 'top']) t.match(await cli(`compose ${line}`, 1, viewer), /FORBIDDEN/)
-  t.match(await cli('stack plan', 1, viewer), 'may not call stacks.plan; that needs the role deployer')
+  t.match(await cli('stack plan', 1, viewer), /stacks.plan was refused: .*that needs the role deployer/)
   t.strictSame(state.signals, [])
 
   await cli('compose kill -s hup')
