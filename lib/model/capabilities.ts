@@ -168,6 +168,7 @@ export const capabilities = {
   failedWorkingDirs: { level: 10, description: 'the working directory of a failed process' },
   unnamedVolumes: { level: 10, description: "warnings about data in Docker Compose's unnamed volumes" },
   lastProjectFiles: { level: 10, description: 'remembering the last backup with the project files of a stack that is down' },
+  lastOutputs: { level: 10, description: 'remembering the last backup with the output of a backup command' },
 } as const satisfies Record<string, CapabilityRow>
 
 export type Capability = keyof typeof capabilities

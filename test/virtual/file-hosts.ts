@@ -14,6 +14,7 @@ import { buffer } from 'node:stream/consumers'
 import { machineId } from '../../lib/base/machine-id.js'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import { isPath } from '../../lib/model/data/volume.js'
+import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
 import type { DataHost, DataPlace, PassReport } from '../../lib/runtime/drivers/engine-data.js'
 import type { EngineStore, EngineStoreHost } from '../../lib/runtime/drivers/engine-store.js'
 import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from '../../lib/runtime/files/mirror/changes.js'
@@ -61,7 +62,10 @@ export class FileHost {
     writeFileSync(this.at(source), text)
   }
 
-  /** A fake `docker` driver for this host. Its command `serve` runs until it is stopped. */
+  /**
+   * A fake `docker` driver for this host. Its command `serve` runs until it is stopped. A task can run the backup commands
+   * `cat SOURCE` and `tar SOURCE`, which print a file or a directory of this host.
+   */
   driver(): RuntimeDriver {
     const inline = inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })
     const data = this.#dataCalls()
@@ -82,14 +86,31 @@ export class FileHost {
           mkdirSync(this.at(mount.source ?? ''), { recursive: true })
         }
         this.started.push(task.serviceName ?? '')
-        return await inline.prepare(task, signal)
+        const prepared = await inline.prepare(task, signal)
+        return Object.assign(prepared, { exec: (command: readonly string[], o: ExecOptions) => this.#exec(command, o) })
       },
     }
+  }
+
+  async #exec([program, source = '']: readonly string[], { onOutput }: ExecOptions): Promise<number> {
+    if (program === 'cat') await onOutput?.('stdout', readFileSync(this.at(source)))
+    else if (program !== 'tar') return 127
+    else
+      for await (const change of changesIn(framesFrom([this.at(source)], { have: new Uint8Array() })))
+        if (change.type === 'data') await onOutput?.('stdout', change.bytes)
+    return 0
   }
 
   #stateOf(path: string) {
     const stats = statSync(path, { throwIfNoEntry: false })
     return stats === undefined ? 'missing' : stats.isDirectory() && readdirSync(path).length === 0 ? 'empty' : 'data'
+  }
+
+  #lookAt(path: string) {
+    const state = this.#stateOf(path)
+    if (state === 'missing') return { state, identity: '' } as const
+    const holds = statSync(path).isFile() ? 'one-file' : state === 'empty' ? 'nothing' : 'files'
+    return { state, identity: '', top: { mode: 0o755, uid: 0, gid: 0, holds } } as const
   }
 
   #calls(): EngineStore['calls'] {
@@ -135,7 +156,7 @@ export class FileHost {
     return {
       fetchImage: async () => [],
       checkCopy: async () => null,
-      lookAtData: async ({ places }) => places.map((location) => ({ state: this.#stateOf(rootOf(location)), identity: '' })),
+      lookAtData: async ({ places }) => places.map((location) => this.#lookAt(rootOf(location))),
       surveyData: async ({ places }) => {
         const disk = { sizeBytes: 1e10, freeBytes: 1e9 }
         return { places: places.map(() => ({ usedBytes: 1e3, disk })), engineDisk: disk }

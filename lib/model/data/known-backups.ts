@@ -18,6 +18,14 @@ export function checksumOf({ binding }: { readonly binding: string }): number {
   return crc32(binding)
 }
 
+/**
+ * Identifies the output of a volume's backup command in a backup's record. The command may dump data that is stored elsewhere, so
+ * a backup of the volume's files does not replace its output.
+ */
+export function checksumOfOutput({ binding }: { readonly binding: string }): number {
+  return crc32(`output of ${binding}`)
+}
+
 /** Identifies a path of a Compose project in a backup's record. */
 export function checksumOfFiles({ namespace = '', stack, path }: StackRef & { readonly path: string }): number {
   return crc32(`${namespace}/${stack}:${path}`)

@@ -13,6 +13,7 @@ import {
 } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
 import { isCopyPath } from '../../../model/data/files.js'
+import { checksumOfOutput, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { isWithin } from '../../../model/data/transfer.js'
 import { isPath, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
@@ -72,6 +73,29 @@ export function readingOf(view: StoreView, name: string, group: readonly string[
   const modeOf = backupModesOf(view)
   const choice = unpausedBy(view, modeOf(name))
   return { choice, names: group.filter((each) => unpausedBy(view, modeOf(each)) === choice) }
+}
+
+/**
+ * The checksums of the command outputs that backups of these bindings' files do not replace, because the command's service is
+ * stopped or removed. If a service writes the data without a backup command, its files are what the user wants saved.
+ */
+export function neededOutputs(view: StoreView, names: readonly string[]): readonly number[] {
+  const modeOf = backupModesOf(view)
+  const recorded = new Set(knownBackups(view.backupHistory()).flatMap(({ saved }) => saved))
+  return names.flatMap((binding) => {
+    const checksum = checksumOfOutput({ binding })
+    return recorded.has(checksum) && (modeOf(binding).mode === 'command' || writersOf(view, [binding]).length === 0)
+      ? checksum
+      : []
+  })
+}
+
+/** For an archive of a binding's files. The warning is stored with the archive, so that a restore shows it too. */
+export function lastOutputWarnings(view: StoreView, name: string): readonly string[] {
+  return newestHolders(knownBackups(view.backupHistory()), neededOutputs(view, [name])).map(
+    ({ run }) =>
+      `this backup has only the files of ${unscopedData(name)}; if its backup command saved data from elsewhere, restore that with --run ${run}`,
+  )
 }
 
 /** The bindings and mounts that have the mode `skip`. */

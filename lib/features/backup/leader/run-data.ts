@@ -32,7 +32,7 @@ import { exportFrames } from '../../volumes/transfers/export.js'
 import { isTooCostly } from '../../volumes/transfers/snapshot-costs.js'
 import { throwIfAborted } from '../off-site/target.js'
 import { rereadError } from './command-output.js'
-import { describeBindings, isSaved, readingOf, writersOf } from './plan.js'
+import { describeBindings, isSaved, lastOutputWarnings, readingOf, writersOf } from './plan.js'
 import { UnpausedData } from './unpaused-data.js'
 import { WaitingBackups } from './waiting-backups.js'
 
@@ -87,7 +87,8 @@ export class BackupRunData {
       const group = await this.#settledGroup(name, signal)
       const { names, choice } = readingOf(store.view(), name, group)
       const bindings = describeBindings(store.view(), names)
-      yield { type: 'group', bindings }
+      const isOutput = choice?.setting.mode === 'command'
+      yield { type: 'group', bindings: isOutput ? bindings.map((each) => ({ ...each, isOutput })) : bindings }
       if (names.some((each) => store.view().volume(each)?.awaits === 'restore'))
         throw transferError('its restore is not complete')
       // A `choice` is a `live` or `command` setting. A binding with `heldBy` is contained in another one's archive.
@@ -100,7 +101,7 @@ export class BackupRunData {
       const before = new Set(this.#changersOf(names))
       const copy = isIdle ? undefined : await this.#copy(names, from, ids, signal)
       for (const { binding } of bindings.filter(({ heldBy }) => heldBy === undefined)) {
-        const omissions = [...(copy?.omissions ?? [])]
+        const omissions = [...(copy?.omissions ?? []), ...lastOutputWarnings(store.view(), binding)]
         try {
           for await (const change of changesIn(exportFrames(this.#deps, { name: binding, dataCopy: copy?.dataCopy }, signal))) {
             if (change.type === 'data') yield { type: 'data', bytes: change.bytes }

@@ -21,7 +21,7 @@ import { expiredRuns, removeRun } from '../off-site/retention.js'
 import { type ObjectStore, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
 import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
-import { savedBindings } from './plan.js'
+import { neededOutputs, savedBindings } from './plan.js'
 import { filesOfRemoved } from './project-files.js'
 import { guardedTarget, type StoredTarget, trackedTarget, unsealTarget } from './stored-target.js'
 
@@ -142,9 +142,10 @@ class ScheduleRound {
     const rules = store.view().backupSchedule()
     if (rules === undefined || rules.prune === false) return
     const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
-    const volumes = savedBindings(store.view()).map((binding) => checksumOf({ binding }))
+    const bindings = savedBindings(store.view())
+    const volumes = [...bindings.map((binding) => checksumOf({ binding })), ...neededOutputs(store.view(), bindings)]
     const down = filesOfRemoved(store.view()).map(({ retained, source }) => checksumOfFiles({ ...retained, path: source }))
-    // For each current volume and project path, the newest backup that contains it is kept whatever its age.
+    // For each current volume, command output and project path, the newest backup that contains it is kept whatever its age.
     const needed = newestHolders(here, [...projectChecksums(store.view()), ...down, ...volumes]).map(({ run }) => run)
     const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })
     let failure = ''

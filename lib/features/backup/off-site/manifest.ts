@@ -48,6 +48,7 @@ const volume = object({
   archive: optional(stream),
   heldBy: optional(string),
   isUnchanged: optional(boolean),
+  isOutput: optional(boolean),
   pausedMs: optional(natural),
 })
 const files = object({ namespace: optional(string), stack: string, path: string, services: array(string), archive: stream })

@@ -215,6 +215,8 @@ export interface RunBinding {
   readonly heldBy?: string
   /** For a folder that a deploy uploaded: no task had changed it at its node's last check. */
   readonly isUnchanged?: boolean
+  /** The archive is the output of a backup command. Set only in a `group` item. */
+  readonly isOutput?: boolean
 }
 
 /** A read-only project file or directory of a stack in Compose mode. @internal */

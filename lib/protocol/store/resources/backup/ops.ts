@@ -6,7 +6,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, object, optional, string } from '../../../../base/wire/decode.js'
 import { levelFor, supports } from '../../../../model/capabilities.js'
-import { checksumOf, knownBackups, withBackup } from '../../../../model/data/known-backups.js'
+import { checksumOf, checksumOfOutput, knownBackups, withBackup } from '../../../../model/data/known-backups.js'
 import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
@@ -64,7 +64,15 @@ export const backupOps = {
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
     const volumes = supports(draft.tables.cluster, 'lastCopies') ? [...draft.tables.volumes()] : []
     const down = supports(draft.tables.cluster, 'lastProjectFiles') ? removedBindChecksums(draft.tables) : []
-    const needed = [...projectChecksums(draft.tables), ...down, ...volumes.map(({ name }) => checksumOf({ binding: name }))]
+    const outputs = supports(draft.tables.cluster, 'lastOutputs')
+      ? volumes.map(({ name }) => checksumOfOutput({ binding: name }))
+      : []
+    const needed = [
+      ...projectChecksums(draft.tables),
+      ...down,
+      ...outputs,
+      ...volumes.map(({ name }) => checksumOf({ binding: name })),
+    ]
     const was = draft.tables.backupHistory()
     draft.write({
       kind: 'backupHistory',
