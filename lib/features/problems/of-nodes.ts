@@ -30,7 +30,7 @@ import {
   reachesThreshold,
 } from '../../model/nodes/host-measures.js'
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
-import { nodeText } from '../../model/nodes/node-status.js'
+import { hasNodeReason, nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { describeDiskError, isStalled, stalledDiskRemedy, wasLastStalled } from '../../model/nodes/stalled-disk.js'
 import { ifLagging } from './of-overload.js'
@@ -92,7 +92,11 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
   const hasRecord = state !== 'ready' && !isUnreported
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
   const diskError = context.diskError?.(id)
-  const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
+  // The peer may still run, behind a network fault.
+  const restart = hasNodeReason(node, 'unreachable', 'no-heartbeat', 'no-session', 'process-unresponsive')
+    ? `check the host and the network of ${name}, and restart its peer if it has stopped or hangs`
+    : `start the peer on ${name} again`
+  const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : restart
   const remedy = state === 'down' ? `${bringBack}; ${removalRemedy(name)}` : `check the peer, the host and the network of ${name}`
   return {
     ...common,

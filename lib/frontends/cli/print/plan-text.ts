@@ -26,7 +26,7 @@ export function planLines({
     ...(interrupted > 0 ? [`! ${interrupted} interrupted; ${rest}`] : []),
     ...(memberWait ? [`! the update ${memberWait}`] : []),
     ...(unplaced ? [`✖ ${unplaced.count} cannot be placed: ${unplaced.why}`] : []),
-    ...(unplaced?.remedy ? [`  to free capacity: ${unplaced.remedy}`] : []),
+    ...(unplaced?.remedy ? [`  to fix that: ${unplaced.remedy}`] : []),
   ]
   return [`${name}: ${action === 'none' ? 'no change' : action}`, ...lines.map((line) => `  ${printable(line)}`)]
 }

@@ -12,6 +12,8 @@ import { dateProblems, listFor, type ProblemVisibility } from '../../../../lib/f
 import { restoreHint } from '../../../../lib/features/volumes/transfers/data-hints.js'
 import type { WorkRun } from '../../../../lib/model/apps/lease.js'
 import { checksumOf } from '../../../../lib/model/data/known-backups.js'
+import { legacyNodeText } from '../../../../lib/model/legacy-text/nodes.js'
+import type { NodeReasonCode } from '../../../../lib/model/reasons/node.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import type { Problem } from '../../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
@@ -115,6 +117,17 @@ t.test('a dead node is one entry, and a namespace sees its own services instead'
   )
   t.match(own[0], { title: 'a runs 0 of 30 tasks', detail: /Node n0 is down/ })
   t.same(listOf(cluster, {}, { seesCluster: false, namespace: 'shop' }), [])
+})
+
+t.test('the advice for a node that is down names its network, unless its process is known to have ended', async (t) => {
+  const remedyFor = (code: NodeReasonCode) => {
+    const cluster = new JobCluster(1, 5)
+    cluster.apply({ op: 'node.status', id: 'n0'.padEnd(12, '0'), state: 'down', message: legacyNodeText[code] })
+    return listOf(cluster)[0]?.remedy
+  }
+  t.match(remedyFor('unreachable'), /^check the host and the network of n0/)
+  t.match(remedyFor('no-heartbeat'), /^check the host and the network of n0/)
+  t.match(remedyFor('died'), /^start the peer on n0 again/)
 })
 
 t.test('a drained worker may be down', async (t) => {
