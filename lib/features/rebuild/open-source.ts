@@ -46,13 +46,14 @@ export function skippedBackupWarnings({ name, passedOver }: OpenedBackup): reado
 
 /** What an operator should know before a new cluster is bootstrapped from the backup. */
 export function warningsOf(run: OpenedBackup): readonly string[] {
-  const { missing, leftOut, skipped = [] } = run.manifest
+  const { missing, leftOut, skipped = [], volumes } = run.manifest
   return [
     ...skippedBackupWarnings(run),
     ...newerDataWarnings(run.manifest, run.newer ?? []),
     ...missing.map(({ name, why }) => `the backup lacks ${name}, so its tasks will wait: ${why}`),
     ...leftOut.map(({ service, mount }) => `the backup does not hold ${mount} of ${service}`),
     ...skipped.map((name) => `${name} has the backup mode skip, so it starts empty`),
+    ...new Set(volumes.flatMap(({ omissions }) => omissions)),
   ]
 }
 

@@ -80,6 +80,15 @@ t.test('a misplaced archive is stored separately, and the backup is incomplete',
   t.same(await Promise.all((manifest.misplaced ?? []).map((each) => buffer(volume(each)))), [rows])
 })
 
+t.test("a rebuild repeats what each volume's archive lacks", async (t) => {
+  const target = memoryTarget()
+  function* lacking(): Generator<GroupItem> {
+    for (const item of groupOf('db', rows)) yield item.type === 'archived' ? { ...item, omissions: ['no dump'] } : item
+  }
+  await write(target, { volumes: { db: lacking } })
+  t.strictSame(warningsOf(await openWithNewer(target, { key })), ['no dump'])
+})
+
 // A rebuild (disaster recovery) uses the newest complete backup, which here is the first.
 t.test('a rebuild names each volume that has newer data in an incomplete backup', async (t) => {
   const target = memoryTarget()
