@@ -111,6 +111,11 @@ function networkModeOf({ network_mode: mode, networks }: FileService['declared']
   return unlessEmpty(networks) === undefined ? 'none' : undefined
 }
 
+/** A service's name may have separators that an image's name may not, such as `-_` in a stack whose name ends with a hyphen. */
+function builtImageName(service: string): string {
+  return service.toLowerCase().replace(/[-_]{2,}/g, (run) => (run === '__' ? run : '-'.repeat(run.length)))
+}
+
 function containerTask(
   service: FileService & ServiceRelations,
   { stack, networks }: FileContext,
@@ -126,7 +131,7 @@ function containerTask(
   const hostNames = [key, declared.container_name ?? key, ...service.aliases]
   const aliases = Object.fromEntries(joined.map((use) => [use.name, [...new Set([...use.aliases, ...hostNames])]]))
   return omitUndefined({
-    image: declared.image ?? name.toLowerCase(),
+    image: declared.image ?? builtImageName(name),
     command: unlessEmpty(declared.command),
     networks: unlessEmpty(Object.keys(aliases)),
     mounts: mountsOf(declared),

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of stack files
 import fc from 'fast-check'
 import t from 'tap'
-import { loadStack, parseStack } from '../../../../../lib/features/stacks/compose/index.js'
+import { loadStack, loadStackText, parseStack } from '../../../../../lib/features/stacks/compose/index.js'
 import { inStartOrder } from '../../../../../lib/features/stacks/compose/service/relations.js'
 import { outlineStack } from './outline-stack.js'
 
@@ -162,6 +162,19 @@ t.test('links become host names, a service that must complete becomes a job, and
   )
   const cycle = read('services: {c: {image: x, depends_on: [a]}, a: {image: x, depends_on: [b]}, b: {image: x, depends_on: [a]}}')
   t.match(cycle.findings.problems, [{ path: 'services.a.depends_on.b', why: /cycle: a → b → a/ }])
+})
+
+t.test('a built image gets a valid name, whichever separators its service has', async (t) => {
+  const imageOf = async (stack: string, service: string) => {
+    const { services } = await loadStackText(`services: {${service}: {build: .}}`, {
+      stack,
+      files: { Dockerfile: 'FROM scratch' },
+    })
+    return services[0]?.task.image
+  }
+  t.equal(await imageOf('fix-the-', 'web'), 'fix-the--web', 'the name of a branch that was cut short')
+  t.equal(await imageOf('a__', 'b_-c'), 'a---b--c')
+  t.equal(await imageOf('A--b_', 'c__d'), 'a--b__c__d', 'a valid name stays')
 })
 
 t.test('a file of release 0.2.0 keeps its processes and replicas', async (t) => {
