@@ -328,7 +328,10 @@ export async function readPayload(
       ? Buffer.from(from.text)
       : await readPayloadFile(from.path, payloadBytesMax[kind], { at, diagnostics, read })
   if (data === undefined) return { name, labels, data: new Uint8Array() }
-  validateWithModel(at, () => checkPayload(kind, data), diagnostics)
+  // CI systems pass a secret that they lack as an empty variable.
+  if (data.length === 0 && at.path.endsWith('.environment'))
+    diagnostics.problems.push({ path: at.path, line: at.line, why: 'the variable is empty; set it to at least one byte' })
+  else validateWithModel(at, () => checkPayload(kind, data), diagnostics)
   return { name, labels, data }
 }
 

@@ -139,7 +139,7 @@ configs:
   t.match(message, /stack\.yaml:4 {2}configs\.folder\.file: .*it is a directory/)
   t.match(message, /stack\.yaml:5 {2}configs\.empty\.file: .*at least one byte/)
   t.match(message, /stack\.yaml:6 {2}configs\.large\.file: .*larger than 1024000 bytes/)
-  t.match(message, /stack\.yaml:7 {2}configs\.blank\.environment: .*at least one byte/)
+  t.match(message, /stack\.yaml:7 {2}configs\.blank\.environment: the variable is empty; .*at least one byte/)
 })
 
 t.test('a deploy creates missing configs, relabels existing ones, and leaves differing or foreign configs alone', async (t) => {
