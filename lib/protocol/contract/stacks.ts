@@ -145,7 +145,7 @@ export interface Stacks {
   ): Promise<JobRun> & AsyncIterable<JobEvent>
   /**
    * Yields the output of a stack's services, also of stopped ones and of their last pre-deploy commands. Without `follow`, the
-   * lines are sorted by time.
+   * lines are sorted by time. With `follow`, removing the stack does not end the stream, so pass a `signal`.
    * @example
    * for await (const { service, text } of cluster.stacks.logs('shop', { tail: 20 })) console.log(service, text)
    * @throws ERR_SKEIN_NOT_FOUND
