@@ -54,7 +54,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
     const result = caller.call(method, readParams(method, params, name), head)
-    return await (name === method ? result : result.catch((error: unknown) => rethrowAs(name, error)))
+    return await (name === method ? result : result.catch((error: unknown) => rethrowAs(name, method, error)))
   }
   /** Like `follow`, and warns at once of a task that does not start. */
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
@@ -129,8 +129,10 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   return { caller, clock, warnings, warn, checkWait, call, done, follow: followAndWarn, logs }
 }
 
-/** The cluster's refusal names only the internal method, so this adds the call that the user made. */
-function rethrowAs(name: string, error: unknown): never {
+/** A refusal or an abort names only the internal method, so this names the call that the user made. */
+function rethrowAs(name: string, method: string, error: unknown): never {
+  if (isSkeinError(error, 'ERR_SKEIN_ABORTED') && error.detail.what === method)
+    throw new SkeinError(error.code, `${name} was aborted by its caller`, error.detail, { cause: error.cause })
   if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
   throw new SkeinError(error.code, `${name} was refused: ${error.message}`, error.detail)
 }

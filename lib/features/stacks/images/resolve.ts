@@ -183,6 +183,7 @@ async function build(
         flow.emit({ type: 'transfer', service, what: `image ${spec.image}`, doneBytes, sizeBytes }),
     })
   } catch (error) {
+    flow.throwIfAborted()
     if (!late.signal.aborted) throw error
     const message = `the image of ${service} was not built within the deadline; nothing was changed`
     throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'build', timeoutMs }, { cause: error })

@@ -3,6 +3,7 @@
  * Their registry resolves each tag to one digest, so a test builds that digest last, as a real build moves the tag.
  */
 import t from 'tap'
+import { SkeinError } from '../../../../../lib/base/errors.js'
 import { releasesRetained } from '../../../../../lib/model/stacks/release.js'
 import { digestOf } from '../../../drill/simulated/engine-store.js'
 import { type DeploySite, onSite } from './site.js'
@@ -149,5 +150,19 @@ t.test('services with the same build and image are built once', (t) =>
     const text = JSON.stringify({ services: { a: same, b: same, c: { ...same, build: { context: '.', args: ['C=1'] } } } })
     await stacks.deploy({ ...fileOf(0), text })
     t.strictSame([builds, (await services.get('app_b')).spec.task.image], [2, `${tag}@${site.builtDigest}`])
+  }),
+)
+
+t.test("an aborted build names the caller's own call", (t) =>
+  onSite(1, async (site) => {
+    const abort = new AbortController()
+    const { stacks, images } = site.client((method) => {
+      if (method !== 'builds.read') return
+      abort.abort()
+      throw new SkeinError('ERR_SKEIN_ABORTED', 'builds.read was aborted by its caller', { what: method })
+    })
+    const aborted = (name: string) => ({ code: 'ERR_SKEIN_ABORTED', message: `${name} was aborted by its caller` })
+    await t.rejects(stacks.deploy(fileOf(0), { signal: abort.signal }), aborted('stacks.deploy'))
+    await t.rejects(images.build({ image: tag, context: fileOf(0).files }), aborted('images.build'))
   }),
 )
