@@ -30,7 +30,8 @@ export interface Stacks {
    *   missing), ERR_SKEIN_PRECONDITION (a build failed, or the feature level is too low), ERR_SKEIN_VERSION_CONFLICT
    *   (`ifVersion`), ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TIMEOUT
    * @throws later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED,
-   *   ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED. The event `failed` then says what became of each service.
+   *   ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED, or ERR_SKEIN_OVER_QUOTA if another deploy has used up the quota meanwhile. The
+   *   event `failed` then says what became of each service.
    * @example
    * const { created, services } = await cluster.stacks.deploy({ name: 'shop', file: 'compose.yaml', env: process.env })
    * @example
