@@ -5,6 +5,7 @@
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { endProbe } from '../../base/net/end-probe.js'
 import { pathStepReasonOf } from '../../model/legacy-text/path-step.js'
 import type { PathStepReason } from '../../model/reasons/path-step.js'
 import type { PathStep, UrlWhy } from '../../protocol/contract/routes.js'
@@ -17,6 +18,7 @@ export interface ConnectAttempt {
 
 /** Allows for two lost SYNs. */
 const connectMs = 4_000
+const lingerMs = 1_000
 const addressesMax = 16
 const loopback = /^(127\.|::1$)/
 
@@ -57,13 +59,17 @@ export async function tryConnection(
   leftMs: number,
   signal?: AbortSignal,
 ): Promise<ConnectAttempt> {
+  const endMs = performance.now() + leftMs
   const socket = connect({ host: address, port, timeout: Math.max(1, Math.min(connectMs, leftMs)) })
   socket.on('timeout', () =>
     socket.destroy(Object.assign(new Error('no response'), leftMs >= connectMs && { code: 'ETIMEDOUT' })),
   )
   try {
     await once(socket, 'connect', { signal })
-    return { address, outcome: socket.localAddress === socket.remoteAddress && !loopback.test(address) ? 'own' : 'open' }
+    const outcome = socket.localAddress === socket.remoteAddress && !loopback.test(address) ? 'own' : 'open'
+    // The command exits after this call, which would reset a connection that is still open.
+    await endProbe(socket, Math.max(0, Math.min(lingerMs, endMs - performance.now())))
+    return { address, outcome }
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ETIMEDOUT') return { address, outcome: 'silent' }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import { endProbe } from '../../base/net/end-probe.js'
 import type { HealthCheck } from '../../model/spec/health.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 import { hasOwnAddress } from '../../model/traffic/port.js'
@@ -24,9 +25,6 @@ interface Address {
 
 /** This much of the end of a failed command's output goes into the task's message. */
 const outputBytesMax = 400
-
-/** How long a server has to close its side of a TCP probe's connection. */
-const lingerMs = 5_000
 
 /** The node lacks the files, processes or memory for a probe. None of that tells anything about the task. */
 const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS)$/
@@ -99,10 +97,7 @@ async function probeTcp(address: Address, signal: AbortSignal): Promise<undefine
     socket.destroy()
     throw error
   }
-  // Closing with a greeting unread would reset the connection, which crashes a server that does not handle socket errors.
-  const timer = setTimeout(() => socket.destroy(), lingerMs).unref()
-  socket.on('error', () => {}).on('close', () => clearTimeout(timer))
-  socket.unref().resume().end()
+  void endProbe(socket.unref())
 }
 
 /** A redirect passes and is not followed, because it could lead away from the task. The body is not read. */

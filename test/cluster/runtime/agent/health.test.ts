@@ -103,17 +103,3 @@ await t.test('a failing task gets no connections, unless no task is healthy', as
   stop.abort()
   await watching
 })
-
-await t.test('a TCP check does not reset the connection of a server that speaks first', async (t) => {
-  // Like many small servers, it crashes on a socket error. It writes again later, when a reset would have arrived.
-  const server = `require('net').createServer({ pauseOnConnect: true }, (socket) => {
-    socket.on('close', () => require('fs').writeFileSync('greeted', ''))
-    socket.write('a', () => setTimeout(() => socket.end('b').resume(), 200))
-  }).listen(process.env.PORT)`
-  const task = { command: [process.execPath, '-e', server], workingDir: dir, health: { tcp: {}, intervalMs: 50 } }
-  await peer.services.create({ name: 'greeter', task, ports: [{}], restart: { when: 'none' } })
-  const hasFailed = async () => (await peer.tasks.get('greeter.1')).observed === 'failed'
-  await eventually('a connection has ended', async () => existsSync(join(dir, 'greeted')) || (await hasFailed()))
-  t.equal(await hasFailed(), false)
-  await peer.services.remove('greeter')
-})

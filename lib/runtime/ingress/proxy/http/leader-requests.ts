@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
 import { addAbortSignal } from 'node:stream'
 import { messageOf } from '../../../../base/errors.js'
+import { endProbe } from '../../../../base/net/end-probe.js'
 import { routesDigest } from '../../../../model/traffic/routes-digest.js'
 import type { ProxyRequest, ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { findPort } from '../../../discovery/index.js'
@@ -98,8 +99,7 @@ async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }
   const open = () => dialer.open(task, { service: task.service, port })
   try {
     // A new tunnel may take longer than one attempt.
-    const stream = await open().catch(open)
-    stream.destroy()
+    void endProbe(await open().catch(open), probeMs)
     return {}
   } catch (error) {
     return { problem: messageOf(error) }
@@ -113,8 +113,7 @@ async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>
   try {
     const stream = addAbortSignal(AbortSignal.timeout(probeMs), local.connect(task, port, 'tcp'))
     await once(stream, 'connect')
-    // Closing with a greeting unread would reset the connection, which crashes a server that does not handle socket errors.
-    stream.resume().end()
+    void endProbe(stream, probeMs)
     return {}
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
