@@ -16,7 +16,7 @@ t.test('an exception in a listener becomes a process warning with its stack', as
   events.notify('leader', { leader: 'a', term: 1 })
   const [warning] = (await warned) as [Error & { detail: string }]
   t.equal(warning.message, "a listener for 'leader' threw: app bug")
-  t.match(warning.detail, /app-events\.test/)
+  t.match(warning.detail, /app-events\.ci\.test/)
 })
 
 t.test('a throwing logger causes one warning, and other lines are still logged', async (t) => {
