@@ -9,7 +9,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
-import type { Cluster } from '../../../../lib/index.js'
+import { type Cluster, isSkeinError } from '../../../../lib/index.js'
 import { FileHost } from '../../file-hosts.js'
 import { eventually, freshDir, pass, startCluster, startPeer } from '../../support.js'
 
@@ -29,21 +29,33 @@ const endings: Record<string, (cluster: Cluster) => Promise<unknown>> = {
   'the removal of the service': (cluster) => cluster.services.remove('shop_db'),
 }
 
-/** Deploys a service with the mode, and takes the first backup. */
-async function setUp(t: Test, mode: unknown) {
+/** A backup need not have every volume. */
+function ignoreMissing(error: unknown): void {
+  if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+}
+
+/**
+ * Deploys a service with the mode, and takes the first backup.
+ * @param hasProject Uses Compose mode, and adds a project file and a volume for the dumps of `shop_db`.
+ */
+async function setUp(t: Test, mode: unknown, { hasProject = false } = {}) {
   const { client } = await startCluster(t, { managers: 1 })
-  const [host, file] = [new FileHost(t), join(freshDir(t), 'compose.yaml')]
+  const [host, dir] = [new FileHost(t), freshDir(t)]
+  const [file, projectFile] = [join(dir, 'compose.yaml'), join(dir, 'db.conf')]
+  host.isCaller = hasProject
+  host.write(projectFile, 'settings')
   await startPeer(t, { name: 'h1', dir: freshDir(t), join: await client.invite('worker'), drivers: [host.driver()] })
   await eventually('h1 is ready', async () => (await client.nodes.get('h1')).state === 'ready')
   const deploy = (db: unknown) => {
     const service = {
       image: `registry.test/app@sha256:${'0'.repeat(64)}`,
       command: 'serve',
-      volumes: ['db:/db'],
+      volumes: ['db:/db', ...(hasProject ? ['dumps:/dumps', './db.conf:/db.conf:ro'] : [])],
       deploy: { update_config: { monitor: '1s' } },
-      'x-skein-backup': { volumes: { db } },
+      'x-skein-backup': { volumes: { db, ...(hasProject && { dumps: { command: ['cat', 'shop_db/rows'], file: 'rows' } }) } },
     }
-    writeFileSync(file, JSON.stringify({ services: { db: service }, volumes: { db: {} } }))
+    const project = hasProject && { 'x-skein-mode': 'compose', volumes: { db: {}, dumps: {} } }
+    writeFileSync(file, JSON.stringify({ services: { db: service }, volumes: { db: {} }, ...project }))
     return client.stacks.deploy({ name: 'shop', file })
   }
   await deploy(mode)
@@ -67,7 +79,7 @@ async function setUp(t: Test, mode: unknown) {
     return await names()
   }
   const retain = () => backUp(3, '*/20 * * * * *', true)
-  return { client, host, target, first, deploy, backUp, retain }
+  return { client, host, projectFile, target, first, deploy, backUp, retain }
 }
 
 for (const [modeName, mode] of Object.entries(modes))
@@ -88,6 +100,26 @@ for (const [modeName, mode] of Object.entries(modes))
       }
       t.equal(host.read('shop_db/rows'), 'order')
     })
+
+for (const [endingName, end] of Object.entries(endings))
+  t.test(`a skipped volume with a dump, and a project file, can be restored after ${endingName}`, async (t) => {
+    const { client, host, projectFile, target, deploy, retain } = await setUp(t, 'skip', { hasProject: true })
+    await end(client)
+    const kept = await retain()
+    await client.backups.unschedule()
+    await deploy('skip')
+    /** Deletes the file, and returns what the first backup that has it restores there. */
+    const restored = async (volume: string, path: string) => {
+      rmSync(host.at(path), { force: true })
+      for (const run of kept) {
+        await client.rebuild.restoreVolume(volume, { ...target, run }, { force: true, wait: true }).catch(ignoreMissing)
+        if (host.read(path) !== undefined) break
+      }
+      return host.read(path)
+    }
+    t.equal((await restored('shop_dumps', 'shop_dumps/rows')) ?? (await restored('shop_db', 'shop_db/rows')), 'order')
+    t.equal(await restored(projectFile, projectFile), 'settings')
+  })
 
 t.test('the last dump outlasts more backups than the cluster records', async (t) => {
   const { client, first, backUp, retain } = await setUp(t, modes['a dump file'])
