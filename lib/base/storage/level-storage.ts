@@ -41,7 +41,7 @@ export class LevelStorage implements Storage {
   static async open(dir: string, { whenDamaged = 'refuse' }: LevelStorageOptions = {}): Promise<LevelStorage> {
     await makeUsable(dir)
     const open = () => (whenDamaged === 'refuse' ? LevelStorage.#open(dir) : LevelStorage.#openOrEmpty(dir))
-    const storage = await unlessLockedHere(join(dir, 'LOCK'), open)
+    const storage = await unlessLockedHere(dir, open)
     if (storage === undefined) throw inUse(dir)
     return storage
   }

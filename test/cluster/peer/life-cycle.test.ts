@@ -1,9 +1,11 @@
 /** Tests a reload on the same directory and last work, with real directories, sockets and threads. */
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, symlinkSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { connect, createPeer, makeFoundingToken, type PeerOptions } from '../../../lib/index.js'
@@ -30,6 +32,14 @@ for (const thread of [false, true]) {
   })
 }
 
+const storageModule = new URL('../../../lib/base/storage/level-storage.js', import.meta.url)
+
+/** Returns the code of the refusal. */
+function openInAnotherProcess(dir: string): string {
+  const program = `import('${storageModule}').then((it) => it.LevelStorage.open(process.argv[1])).catch((error) => console.log(error.code))`
+  return spawnSync(process.execPath, ['-e', program, dir], { encoding: 'utf8' }).stdout.trim()
+}
+
 // A process loses its lock on a file when it closes any descriptor of that file, as a refused attempt of its own would.
 const tryPeers = (...all: PeerOptions[]) => Promise.allSettled(all.map((each) => createPeer(each)))
 const lockCases: Record<string, (dir: string) => ReturnType<typeof tryPeers>> = {
@@ -48,12 +58,25 @@ for (const [name, start] of Object.entries(lockCases))
     const dir = freshDir(t)
     const results = await start(dir)
     const refusals = results.flatMap((each) => (each.status === 'rejected' ? each.reason.code : []))
-    const module = new URL('../../../lib/base/storage/level-storage.js', import.meta.url)
-    const program = `import('${module}').then((it) => it.LevelStorage.open(process.argv[1])).catch((error) => console.log(error.code))`
-    const { stdout } = spawnSync(process.execPath, ['-e', program, join(dir, 'db')], { encoding: 'utf8' })
+    const outside = openInAnotherProcess(join(dir, 'db'))
     for (const each of results) if (each.status === 'fulfilled') await each.value.stop()
-    t.strictSame([...refusals, stdout.trim()], ['ERR_SKEIN_DIR_IN_USE', 'ERR_SKEIN_DIR_IN_USE'])
+    t.strictSame([...refusals, outside], ['ERR_SKEIN_DIR_IN_USE', 'ERR_SKEIN_DIR_IN_USE'])
   })
+
+t.test('a directory stays locked after two threads have opened it at the same instant', async (t) => {
+  const [dir, waiting] = [freshDir(t), new Int32Array(new SharedArrayBuffer(4))]
+  const program = `const { parentPort, workerData: { dir, waiting } } = require('node:worker_threads')
+    import('${storageModule}').then(async ({ LevelStorage }) => {
+      parentPort.on('message', () => {})
+      for (Atomics.add(waiting, 0, 1); Atomics.load(waiting, 0) < 2; );
+      parentPort.postMessage(await LevelStorage.open(dir).then((it) => (globalThis.held = it, 'open'), (error) => error.code))
+    })`
+  const threads = [1, 2].map(() => new Worker(program, { eval: true, workerData: { dir, waiting } }))
+  const results = await Promise.all(threads.map((thread) => once(thread, 'message')))
+  const outside = openInAnotherProcess(dir)
+  for (const thread of threads) await thread.terminate()
+  t.strictSame([...results.flat().sort(), outside], ['ERR_SKEIN_DIR_IN_USE', 'open', 'ERR_SKEIN_DIR_IN_USE'])
+})
 
 t.test('a reader of the lock file, such as a file watcher, does not count as its holder', async (t) => {
   const dir = freshDir(t)
