@@ -40,14 +40,34 @@ function rejectLostMajority(planner: ReleasePlanner, group: readonly Service[], 
   const others = group.filter((each) => !each.stopped && !stopping.includes(each))
   const left = others.reduce((sum, { running, ready = running }) => sum + ready, 0)
   // Of two members, one has to stop at some time.
-  if (size < 3 || 2 * left > size) return
+  if (size < 3) return
   const names = stopping.map(({ name }) => name)
+  const awaited = awaitedUpdatesOf(planner, names).filter((name) => others.some((each) => each.name === name))
+  if (2 * left > size && awaited.length === 0) return
+  if (2 * left > size)
+    throw rejection(
+      `${awaited.join(', ')} would have to restart while another member of the group is stopped to pass on a volume or host port: ${names.join(', ')}; update ${awaited.join(', ')} in a deploy of its own`,
+    )
   // The replicas of a service can only be renamed together.
   const stepwise = stopping.every((each) => 2 * memberCountOf(planner, each) < size)
     ? 'rename one member in each deploy, and only while all work'
     : 'keep the name of a service whose replicas are needed for the majority'
-  const message = `${names.join(', ')} would stop at once to pass a volume or host port to another service, which leaves ${left} of ${size} members running and no majority; ${stepwise}; to accept the downtime, first stop the stack or run skein service stop ${names.join(' ')}, and deploy with --start (the option start); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'members', reason: 'availability-at-risk' })
+  const message = `${names.join(', ')} would stop at once to pass a volume or host port to another service, which leaves ${left} of ${size} members running and no majority; ${stepwise}; to accept the downtime, first stop the stack or run skein service stop ${names.join(' ')}, and deploy with --start (the option start)`
+  throw rejection(message)
+}
+
+function rejection(why: string): SkeinError {
+  const detail = { what: 'members', reason: 'availability-at-risk' } as const
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `${why}; nothing was changed`, detail)
+}
+
+/** The services whose update must end before the release starts the `stopping` ones again, or their successors. */
+function awaitedUpdatesOf(planner: ReleasePlanner, stopping: readonly string[]): readonly string[] {
+  const returning = planner.takeovers.flatMap(({ name, successors }) => (stopping.includes(name) ? [name, ...successors] : []))
+  const steps = planner.steps()
+  const lastStart = steps.findLastIndex((step) => step.type === 'write' && returning.includes(step.name))
+  const awaited = steps.flatMap((step, at) => (at < lastStart && step.type === 'wait' ? step.names : []))
+  return planner.intent.services.flatMap(({ name, action }) => (action === 'write' && awaited.includes(name) ? name : []))
 }
 
 /**

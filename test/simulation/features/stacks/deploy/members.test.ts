@@ -38,14 +38,15 @@ function withGroup(services: object, play: (site: DeploySite) => Promise<void>):
   })
 }
 
-/** The fewest containers that run at once until the command has ended. */
+/** The fewest members that run at once until the command has ended. */
 async function fewestDuring(site: DeploySite, command: Promise<unknown>): Promise<number> {
-  let [fewest, isOver] = [site.running().length, false]
+  const count = () => site.running().filter((name) => !name.includes('heir')).length
+  let [fewest, isOver] = [count(), false]
   const ended = command.finally(() => {
     isOver = true
   })
   ended.catch(() => undefined)
-  for (; !isOver; await site.sleep(10)) fewest = Math.min(fewest, site.running().length)
+  for (; !isOver; await site.sleep(10)) fewest = Math.min(fewest, count())
   await ended
   return fewest
 }
@@ -84,6 +85,33 @@ for (const [change, [before, after]] of Object.entries(endMajority))
       await stacks.deploy(stackOf(after), { ...prune, start: true })
       t.equal(site.running().length, 3)
       t.strictSame((await services.list()).items.map(({ name }) => name.slice(3)).sort(), Object.keys(after).sort())
+    }),
+  )
+
+const heir = member('d', { image: 'registry.test/app:v1' })
+const [holder, bare] = [member('d'), member('d', { volumes: [] })]
+const edited = member('a', { environment: { PEER: 'z' } })
+const afterA = { depends_on: ['a'] }
+/** The stack, then the update that has to go first, and then the rest. */
+const awaitUpdate = {
+  'a member that passes on a volume while another is renamed': [
+    { a: holder, b, c },
+    { a: bare, b, c, heir },
+    { a: bare, b, z: c, heir },
+  ],
+  'a dependency of a member that passes on a volume': [
+    { a, b: { ...holder, ...afterA }, c },
+    { a: edited, b: { ...holder, ...afterA }, c },
+    { a: edited, b: { ...bare, ...afterA }, c, heir },
+  ],
+} as const
+
+for (const [change, [before, first, after]] of Object.entries(awaitUpdate))
+  t.test(`the update of ${change} needs a deploy of its own`, (t) =>
+    withGroup(before, async (site) => {
+      const deploy = (services: object) => site.admin.stacks.deploy(stackOf(services), prune)
+      await t.rejects(deploy(after), { ...rejection, message: /update db_a in a deploy of its own/ })
+      for (const services of [first, after]) t.equal(await fewestDuring(site, deploy(services)), 2)
     }),
   )
 
