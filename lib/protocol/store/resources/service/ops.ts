@@ -113,6 +113,7 @@ export const serviceOps = {
       const was = serviceOf(draft, id)
       if (ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
     },
+    () => ({ what: 'a restart with `ifVersion`', level: levelFor('conditionalRestarts') }),
   ),
   /** Gives the service's next tasks new containers. Running tasks stay. */
   'service.discardContainers': operation({ level: levelFor('containerReuse'), fields: { id: string } }, (draft, { id }) => {
