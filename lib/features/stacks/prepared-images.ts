@@ -1,6 +1,6 @@
 /** Decides which of the images that `stacks.pull` and `stacks.build` have prepared still await their deploy. */
 
-import { imageText, type RetainedService } from '../../model/stacks/retained-service.js'
+import { imageText, type RetainedService, recordedImageText } from '../../model/stacks/retained-service.js'
 import type { ServicePin } from '../../protocol/contract/data/stack-memory.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
@@ -14,8 +14,9 @@ export function pendingImagesOf(view: StoreView, of: StackIdentity): readonly Se
     if (pin === undefined || wasDeployed(view, of, retained)) return []
     // `preparedOver` is the image that the service had at the time of the pull or build. If it now has neither that nor the
     // prepared image, the prepared one is outdated.
-    const image = imageText(present.get(service)?.task ?? {})
-    return [undefined, preparedOver, imageText(pin)].includes(image) ? { service, pin } : []
+    const task = present.get(service)?.task ?? {}
+    const isPending = recordedImageText(task) === preparedOver || [undefined, imageText(pin)].includes(imageText(task))
+    return isPending ? { service, pin } : []
   })
 }
 

@@ -6,7 +6,7 @@
 
 import { digestOf } from '../data/slot-volume.js'
 import type { ServiceSpec } from '../spec/service.js'
-import { imageText } from './retained-service.js'
+import { recordedImageText } from './retained-service.js'
 
 export const carriedLabel = 'skein.stack.anonymous-volumes'
 
@@ -23,5 +23,5 @@ export function withCarriedTemplate(spec: ServiceSpec, template: string): Servic
 }
 
 function imageKeyOf({ task }: Labelled): string {
-  return digestOf(imageText(task) ?? '', 16)
+  return digestOf(recordedImageText(task) ?? '', 16)
 }

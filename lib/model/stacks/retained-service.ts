@@ -54,7 +54,15 @@ export function withConstraint(spec: ServiceSpec, constraint: string): ServiceSp
 }
 
 /** An image without a registry's digest is known by its digest in the cluster, or by its id in an engine. */
-export function imageText({ image, localImage }: Pick<ServiceSpec['task'], 'image' | 'localImage'>): string | undefined {
+export function imageText(task: Pick<ServiceSpec['task'], 'image' | 'localImage'>): string | undefined {
+  return recordedImageText(task)?.replace(/@.*@/, '@')
+}
+
+/**
+ * Like `imageText`, but a digest in the name stays before the id. All releases derive stored data from this text, so it must not
+ * change.
+ */
+export function recordedImageText({ image, localImage }: Pick<ServiceSpec['task'], 'image' | 'localImage'>): string | undefined {
   const id = localImage?.stored ?? Object.values(localImage?.ids ?? {}).find((each) => each !== '')
-  return image === undefined || id === undefined ? image : `${image.replace(/@.*/, '')}@${id}`
+  return image === undefined || id === undefined ? image : `${image}@${id}`
 }

@@ -7,7 +7,12 @@ import { encode } from '../../../../base/wire/codec.js'
 import { anything, array, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { levelFor } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { type ImagePin, imageText, type RetainedService, retainedServicesMax } from '../../../../model/stacks/retained-service.js'
+import {
+  type ImagePin,
+  type RetainedService,
+  recordedImageText,
+  retainedServicesMax,
+} from '../../../../model/stacks/retained-service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
@@ -37,7 +42,7 @@ export const retainedServiceOps = {
         const ref = { stack, ...inNamespace(namespace), name }
         const removed = draft.tables.keptService(ref)?.removed
         // Remember which image the service had when the new one was prepared.
-        const preparedOver = imageText((draft.tables.serviceByName(name, namespace)?.spec ?? removed)?.task ?? {})
+        const preparedOver = recordedImageText((draft.tables.serviceByName(name, namespace)?.spec ?? removed)?.task ?? {})
         write(draft, { ...ref, removed, ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }) })
       }
       const more = releaseBytesIn(draft.tables, namespace ?? defaultNamespace) - used
