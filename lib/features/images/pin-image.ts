@@ -144,21 +144,26 @@ export async function findImagePin(
 }
 
 /**
- * A digest need not be a registry's. The history shows an image that only engines have with its id, which is pinned again here.
+ * A digest need not be a registry's. The history shows an image that only engines have with its id, which is pinned again here,
+ * unless a registry has it or the service got it from one.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the cluster stores images of this name, and nobody has the digest
  */
 async function withDigestChecked(deps: ImageDeps, spec: ServiceSpec, image: string, namespace: string): Promise<ServiceSpec> {
   const [view, [name = '']] = [deps.store.view(), image.split('@')]
   const shown = taskShownAs(view, namespace, image)
-  if (shown?.localImage) return { ...spec, task: { ...spec.task, localImage: { ...shown.localImage, name: image } } }
-  if (shown !== undefined || view.imageTag(tagName(name), namespace) === undefined) return spec
+  const own = view.serviceByName(spec.name, namespace)?.spec.task
+  if (own?.image === image && own.localImage === undefined) return spec
+  if (shown === undefined ? view.imageTag(tagName(name), namespace) === undefined : shown.localImage === undefined) return spec
   const owner = scopedIn(view, namespace)
   const nodes = deps.engines.nodes([], driverOf(spec.task), owner).slice(0, enginesQueriedMax)
   const [found, answer] = await Promise.all([
     deps.engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs),
     queryRegistry(deps, namespace, image, nodes, parseImage(image).namesRegistry ? registryMs.pulled : registryMs.homemade),
   ])
-  if (answer?.type === 'found' || found.some(({ response }) => response.id !== undefined)) return spec
+  // With containerd's image store, the id becomes the registry's digest once the image is pushed.
+  if (answer?.type === 'found') return spec
+  if (shown?.localImage) return { ...spec, task: { ...spec.task, localImage: { ...shown.localImage, name: image } } }
+  if (found.some(({ response }) => response.id !== undefined)) return spec
   const message = `${spec.name}: the cluster has no image ${image}; it keeps those that skein stack history and skein image ls show; nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'image', reason: 'image-unavailable' })
 }
