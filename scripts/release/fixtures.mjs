@@ -36,6 +36,14 @@ const dataOfLevel = {
     const { version } = await peer.services.get('shop_web')
     await peer.services.wait([await peer.services.restart('shop_web', { ifVersion: version })])
 
+    // The failed task records its working directory, and the second release awaits the service that the first has left failing.
+    const crash = "crash: { command: 'false', deploy: { restart_policy: { condition: none } } }"
+    const half = (seconds) => `services: { ${crash}, idle: { command: sleep ${seconds}, deploy: { replicas: 0 } } }`
+    await assert.rejects(peer.stacks.deploy({ name: 'half', text: half(1) }), { code: 'ERR_SKEIN_TASKS_EXHAUSTED' })
+    await peer.stacks.deploy({ name: 'half', text: half(2) }, { services: ['idle'] })
+    // The log records this hook on the peer's lease.
+    peer.onStop(() => {})
+
     const mail = createQueue(peer, 'mail')
     const worker = mail.work(() => Promise.reject(new RetryLaterError({ delayMs: 365 * 86_400_000 })))
     await mail.add('hello', { id: 'postponed' })
@@ -45,6 +53,7 @@ const dataOfLevel = {
       ['networks.get', ['members'], { routed: true, routing: { mtu: 1_300 } }],
       ['stacks.history', ['shop'], { items: [{ message: 'the first release' }] }],
       ['services.get', ['shop_web'], { rollout: { restartOf: 1 } }],
+      ['stacks.history', ['half'], { items: [{ outcome: 'succeeded' }, { outcome: 'failed' }] }],
       // Its state changes when the delay ends, so only its counters are facts.
       ['queues.job', ['mail', 'postponed'], { attempts: 1, errors: [] }],
     ]
