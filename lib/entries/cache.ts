@@ -1,6 +1,5 @@
 /**
- * `skein/cache`: a cache that all processes of an app share. Any entry may be evicted, and a new leader starts empty. It is a
- * preview; see docs/reference/stability.md.
+ * `skein/cache`: a cache that all processes of an app share. Any entry may be evicted, and a new leader starts empty.
  * @module
  */
 

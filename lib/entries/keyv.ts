@@ -1,5 +1,5 @@
 /**
- * `skein/keyv`: a store for Keyv 5 and 6, and so for cache-manager and NestJS. It is a preview; see docs/reference/stability.md.
+ * `skein/keyv`: a store for Keyv 5 and 6, and so for cache-manager and NestJS.
  * @module
  */
 

@@ -53,7 +53,7 @@ const sharedByDeps = new WeakMap<BatcherDeps, Shared>()
 const writeOptions = ['ttlMs']
 
 /**
- * Returns a handle for the cache with this name. It makes no network call. The cache is a preview (docs/reference/stability.md).
+ * Returns a handle for the cache with this name. It makes no network call.
  * @param cluster A peer, a client, or one of their namespaces
  * @param name 1 to 128 letters, digits and `_.:@-`
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION

@@ -1,5 +1,5 @@
 /**
- * skein/keyv: a store for Keyv 5 and 6, and so for cache-manager and NestJS. It is a preview; see docs/reference/stability.md.
+ * skein/keyv: a store for Keyv 5 and 6, and so for cache-manager and NestJS.
  * @module
  */
 
@@ -59,7 +59,7 @@ export interface KeyvStore {
 const [partCharsMax, plainKeyBytesMax] = [100, 256]
 
 /**
- * Makes a store for one Keyv instance. The store is a preview (docs/reference/stability.md).
+ * Makes a store for one Keyv instance.
  * @param cluster A peer, a client, or one of their namespaces
  * @throws ERR_SKEIN_INVALID_OPTION
  * @example
