@@ -36,6 +36,7 @@ const onSharedEngines = [
 const containerTests = [
   'system/docs/packed',
   'system/docs/quick-start-container',
+  'system/drill',
   'system/examples/voting-app',
   'system/features/backup/',
   'system/features/images/',
@@ -67,8 +68,10 @@ const onEachEngine = [
   'system/runtime/routed/faults',
 ]
 
-/** These container tests never run on the installed engine. The long ones run alone, so a second run would cost too much. */
+/** These container tests are not repeated on the installed engine. The long ones run alone, so a second run would cost too much. */
 const onlyOnNewestEngine = [
+  // The drill gives some of its hosts the installed engine by itself.
+  'system/drill',
   'system/features/stacks/swarm',
   'system/runtime/drivers/docker/version',
   'system/runtime/routed/etcd',
