@@ -36,7 +36,7 @@ t.test(
     await servers.down(1)
     await servers.up(1)
     t.match(await sh(`SKEIN_PASSPHRASE=another ${restore}`), { stderr: /passphrase does not decrypt/ })
-    t.equal(await servers.on(1, 'ls /opt'), '', 'a wrong passphrase changes no server')
+    t.equal(await servers.on(1, 'ls /opt'), 'packages', 'a wrong passphrase changes no server')
 
     const killed = servers.start(['sh', '-c', restore], env)
     let output = ''

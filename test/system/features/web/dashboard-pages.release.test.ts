@@ -112,6 +112,7 @@ t.test('the pages', { skip: noBrowser, timeout: 600_000 }, async (t) => {
   })
 
   await t.test('the address of something that is gone says so, and links back', async (t) => {
+    t.strictSame(problems, [])
     await go('services/render')
     await scenes.manager.services.remove('render')
     await page.getByText('Service render was removed').waitFor()
@@ -128,6 +129,7 @@ t.test('the pages', { skip: noBrowser, timeout: 600_000 }, async (t) => {
       await page.getByRole('link', { name: `Back to the ${back}` }).click()
       await crumbs.last().getByText(back).waitFor()
     }
-    t.strictSame([problems, outside], [[], []])
+    // The page's reads race with the removal, and the browser logs each one that finds the service gone.
+    t.strictSame([problems.filter((text) => !text.includes('status of 404')), outside], [[], []])
   })
 })
