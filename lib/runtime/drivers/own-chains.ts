@@ -32,12 +32,12 @@ export async function readSaved(run: RunTool, chains: readonly OwnChain[]): Prom
   for (const table of new Set(chains.map((chain) => chain.table))) {
     const whole = await save('-t', table)
     saved += whole ?? `# unreadable ${table}\n`
-    for (const chain of chains) if (whole === undefined && chain.table === table) saved += await readChain(run, chain)
+    for (const chain of chains) if (whole === undefined && chain.table === table) saved += await readChain(run, chain, chains)
   }
   return saved
 }
 
-async function readChain(run: RunTool, { table, name, hooks }: OwnChain): Promise<string> {
+async function readChain(run: RunTool, { table, name, hooks }: OwnChain, all: readonly OwnChain[]): Promise<string> {
   const iptables = (...args: string[]) => run('iptables', ['-w', '-t', table, ...args], refusals)
   const listed = await iptables('-S', name)
   if (typeof listed !== 'string') return ''
@@ -52,7 +52,10 @@ async function readChain(run: RunTool, { table, name, hooks }: OwnChain): Promis
   // Releases before 0.10.0 added hooks again and again. It is not known which, so none can be deleted for certain.
   if (jumps > found.length + hidden.length) hidden.push(...found.splice(0))
   const lines = [...found.map((hook) => `-A ${hook} -j ${name}`), ...hidden.map((hook) => hiddenLine(hook, name))]
-  return listed.replace(/^-N (\S+)/, ':$1 - [0:0]') + lines.map((line) => `${line}\n`).join('')
+  // A hook of another chain is read with that chain. Listed here too, it would be deleted twice, which fails.
+  const ofOthers = all.flatMap((other) => other.hooks.flatMap((hook) => savedHooks(hook, other.name, listed)))
+  const rules = listed.split('\n').filter((line) => line !== '' && !ofOthers.includes(line))
+  return [...rules, ...lines, ''].join('\n').replace(/^-N (\S+)/, ':$1 - [0:0]')
 }
 
 function hiddenLine(hook: string, name: string): string {

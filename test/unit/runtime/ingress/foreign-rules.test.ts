@@ -1,6 +1,6 @@
 /**
- * Tests how skein reads a firewall that other programs have changed, using sample output. `system/engine/firewall` does the same
- * with the real programs. A hook is a rule that jumps to one of skein's chains.
+ * Tests how skein reads a firewall that other programs have changed, using sample output. `system/runtime/drivers/docker/firewall`
+ * does the same with the real programs. A hook is a rule that jumps to one of skein's chains.
  */
 import t from 'tap'
 import { mayLackRules } from '../../../../lib/runtime/drivers/docker/host/lost-rules.js'
@@ -39,6 +39,21 @@ t.test('in a table that cannot be printed, a hook is added only if it is missing
     t.strictSame(await stateOf('', 9), [true, [], false], 'the duplicates of an earlier release')
     t.match(await savedWith(refusal, '', 1), ':OWN - [0:0]\n-A OWN -j DROP\n')
   }
+})
+
+t.test('a hook in a chain that is listed too is deleted only once', async (t) => {
+  const own: OwnChain = { ...chain, hooks: ['DOCKER-USER'] }
+  const savedAt = (jumps: number) =>
+    readSaved(
+      async (program, args) => {
+        if (program === 'iptables-save') return 1
+        if (!args.includes('-S')) return `Chain OWN (${jumps} references)\n`
+        return args.includes('OWN') ? '-N OWN\n' : '-N DOCKER-USER\n-A DOCKER-USER -j OWN\n-A DOCKER-USER -j RETURN\n'
+      },
+      [own, { table: 'filter', name: 'DOCKER-USER', hooks: [] }],
+    )
+  t.strictSame(hookLines(own, await savedAt(1)), ['-D DOCKER-USER -j OWN', '-I DOCKER-USER -j OWN'])
+  t.strictSame(hookLines(own, await savedAt(9)), [], 'beside the duplicates of an earlier release, it stays')
 })
 
 t.test('in a table that can be printed, duplicate hooks are replaced with one, and other rules stay', async (t) => {

@@ -1,6 +1,6 @@
 /**
  * Tests how a deploy decides which of a stack's networks are routed, which means that containers on different hosts connect
- * directly through WireGuard. The services have no tasks. `system/servers/long-routed` runs real containers.
+ * directly through WireGuard. The services have no tasks. `system/frontends/servers/long-routed` runs real containers.
  */
 
 import { writeFileSync } from 'node:fs'

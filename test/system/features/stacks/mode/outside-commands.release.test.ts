@@ -1,4 +1,7 @@
-/** Tests what Docker's own commands do to a stack's containers and images, on a real engine. `system/chores` has more of them. */
+/**
+ * Tests what Docker's own commands do to a stack's containers and images, on a real engine. `system/frontends/servers/chores` has
+ * more of them.
+ */
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import t from 'tap'

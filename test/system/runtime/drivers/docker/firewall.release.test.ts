@@ -146,7 +146,8 @@ for (const [effect, rule] of Object.entries(nativeRules))
     t.notOk(await isListed(), 'no false alarm')
 
     await cluster.networks.create({ name: 'late' })
-    await deploy(cluster, server('one', ['late']), server('two', ['late']))
+    // By now the routed network's rules have been repaired too.
+    await deploy(cluster, server('one', ['late', 'routed']), server('two', ['late']))
     await deploy(await tenant('other'), guest('stranger'))
     t.ok(await reaches('one', 'two'), 'on a new bridge')
     t.match(await host.run('stranger', closedPort), 'timed out', 'a new tenant is isolated')
