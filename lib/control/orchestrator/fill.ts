@@ -8,6 +8,7 @@ import { earlier } from '../../base/clock.js'
 import { isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { fencedUntilMs, type NodeSilence } from './fencing.js'
+import { runPermitOf } from './jobs/migration.js'
 import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
 import { TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
@@ -23,6 +24,7 @@ export class SlotFiller {
   wakeAtMs: number | undefined
   readonly #context: RolloutContext
   readonly #silence: NodeSilence
+  readonly #mayRun: (task?: Task) => boolean
   /** Tasks that stop now, after which their slots are filled again. */
   readonly #replaced: ReadonlySet<Task>
   /** Slots whose broken old task makes way for a canary of the new version. */
@@ -32,6 +34,7 @@ export class SlotFiller {
   constructor(context: RolloutContext, silence: NodeSilence, { begun, stopped, replaced, takenOver }: ReplacementPlan) {
     this.#context = context
     this.#silence = silence
+    this.#mayRun = runPermitOf(context.view, context.service)
     this.#replaced = new Set(replaced)
     this.#takenOver = takenOver
     const desired = context.policy.order === 'start-first' ? 'running' : 'ready'
@@ -72,12 +75,12 @@ export class SlotFiller {
       }
       const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
       const delayedUntilMs = hasOvercomeRejection(view, keeps, predecessors.at(-1)) ? undefined : startAfterMs
-      if (this.#mayStart(predecessors, delayedUntilMs, keeps.createdAtMs)) this.changes.run(keeps)
+      if (this.#mayStart(predecessors, delayedUntilMs, keeps.createdAtMs) && this.#mayRun(keeps)) this.changes.run(keeps)
     }
   }
 
   #create({ slot, node }: SlotState, startAfterMs: number | undefined, specVersion: number): void {
-    const desired = this.#mayStart(slot.tasks, startAfterMs, this.#context.nowMs) ? 'running' : 'ready'
+    const desired = this.#mayStart(slot.tasks, startAfterMs, this.#context.nowMs) && this.#mayRun() ? 'running' : 'ready'
     this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
   }
 

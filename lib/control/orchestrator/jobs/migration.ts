@@ -5,7 +5,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { type Task, taskStateRank } from '../../../model/tasks/task.js'
-import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
+import { isMigration, runsMigration } from '../../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
 import { viableTasks } from '../slots.js'
@@ -30,6 +30,20 @@ export function runningMigrationOf(view: StoreView, job: Service, spec: Resolved
   const run = job.runs?.at(-1)
   const startedAtMs = run?.state === 'running' ? run.startedAtMs : first.createdAtMs
   return { tasks: new Set(tasks), untilMs: deadlineMs === undefined ? undefined : startedAtMs + deadlineMs }
+}
+
+/**
+ * Returns a check, for one plan, of whether a task may be told to run; undefined stands for a new task. A migration may only once
+ * it is prepared. Otherwise its node could start it before the leader knows, and a later deploy would stop it as not yet started.
+ */
+export function runPermitOf(view: StoreView, { id }: Service): (task?: Task) => boolean {
+  // Finding out takes a search of the namespace.
+  let migrates: boolean | undefined
+  return (task) => {
+    if (task !== undefined && taskStateRank(task.observed) >= taskStateRank('ready')) return true
+    migrates ??= runsMigration(view, { service: id })
+    return !migrates
+  }
 }
 
 /** A task that was told to run may have started, although its node has not reported that yet. */

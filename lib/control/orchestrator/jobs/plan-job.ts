@@ -15,7 +15,7 @@ import { startsAtMs } from '../restart.js'
 import { startGateOf } from '../start-conditions.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
-import { runningMigrationOf } from './migration.js'
+import { runningMigrationOf, runPermitOf } from './migration.js'
 import { isSkipped, nextSlots, readRun, type ServiceRun, settledRunOf } from './run.js'
 
 /** Yields empty steps so that the caller can pause a long plan. The last step carries all operations. */
@@ -39,9 +39,10 @@ export function* planJob(view: StoreView, job: Service, nowMs: number, silence: 
   for (const { slot } of run.waiting)
     for (const task of slot.tasks) if (isMeantToRun(task) && !spared?.tasks.has(task)) changes.shutdown(task)
   let wakeAtMs = spared?.untilMs
+  const mayRun = runPermitOf(view, job)
   for (const slotState of run.active) stopReplaced(view, slotState, changes)
   for (const slotState of [...(job.starting ? [] : run.active), ...slotsToStart(view, run)]) {
-    wakeAtMs = earlier(wakeAtMs, advance(view, slotState, changes, nowMs, silence))
+    wakeAtMs = earlier(wakeAtMs, advance(view, slotState, changes, nowMs, silence, mayRun))
   }
   yield { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }
 }
@@ -84,6 +85,7 @@ function advance(
   changes: TaskChanges,
   nowMs: number,
   silence: NodeSilence,
+  mayRun: (task?: Task) => boolean,
 ): number | undefined {
   const { slot, occupancy, node } = slotState
   const waiting = occupancy.state === 'filled' ? occupancy.task : undefined
@@ -102,7 +104,8 @@ function advance(
     fencedUntilMs(view, others, silence, nowMs),
   )
   const isDue = startMs <= nowMs
-  if (present === undefined) changes.create(slot.number, isDue ? 'running' : 'ready', startAfterMs, node, waiting?.specVersion)
-  else if (isDue) changes.run(present)
+  const runs = isDue && mayRun(present)
+  if (present === undefined) changes.create(slot.number, runs ? 'running' : 'ready', startAfterMs, node, waiting?.specVersion)
+  else if (runs) changes.run(present)
   return isDue ? undefined : startMs
 }

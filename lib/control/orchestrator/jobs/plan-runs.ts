@@ -10,6 +10,7 @@ import type { Service } from '../../../model/spec/service.js'
 import { isPaused } from '../../../protocol/store/resources/cluster/rebuild.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
+import { startedTasksOf } from './migration.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'
 import { outcomeOf, readRun, runOf } from './run.js'
 import { historyStep } from './run-history.js'
@@ -42,6 +43,7 @@ function preDeployStep(view: StoreView, job: Service, parent: Service | undefine
   if (overdue !== undefined) return overdue
   // The job belongs to the parent's current version. It is removed once its success is recorded.
   if (isAwaited(job, parent)) return parent.preDeployedVersion === parent.specVersion ? removal(job) : emptyStep
+  if (startedTasksOf(view, job).length > 0) return emptyStep
   // The service has moved on, so a command that has not started must not start.
   return runOf(view, job)?.failed.length ? expiryStep(view, job, nowMs) : removal(job)
 }

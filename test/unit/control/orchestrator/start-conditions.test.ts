@@ -132,6 +132,44 @@ await t.test('a second deploy lets the running pre-deploy task end before it sta
   t.same(commandsOf(cluster, web), ['new'])
 })
 
+const once = { restart: { when: 'none' } } as const
+const migrationForms = {
+  'a pre-deploy task': (command: string) => ({ preDeploy: { command: [command] }, task: { command: [command] } }),
+  'a job': (command: string) => ({ ...once, mode: { job: {} }, task: { command: [command] } }),
+  'a service': (command: string) => ({ ...once, task: { command: [command] } }),
+  'a start-first service': (command: string) => ({
+    ...once,
+    update: { order: 'start-first' } as const,
+    task: { command: [command] },
+  }),
+}
+
+for (const [form, specOf] of Object.entries(migrationForms))
+  await t.test(`a later deploy stops no migration that its node may have started, in ${form}`, async (t) => {
+    // What the leader has heard so far. The node may be further.
+    for (const heard of ['assigned', 'preparing', 'ready', 'starting'] as const) {
+      const cluster = new JobCluster()
+      const service = cluster.service('web', specOf('first'))
+      cluster.service('api', { dependsOn: [{ service: 'web', condition: 'service_completed_successfully' }] })
+      const migration = () => (form === 'a pre-deploy task' ? preDeployJobOf(cluster) : service)
+      cluster.settle()
+      cluster.end(migration(), 'complete')
+      cluster.update(service, specOf('second'))
+      cluster.plan()
+      const { handle } = cluster.tasks(migration()).at(-1)!
+      const task = () => cluster.tasks(migration()).find((each) => each.handle === handle)
+      for (const state of heard === 'starting' ? (['ready', heard] as const) : [heard]) {
+        cluster.observe(task()!, state)
+        cluster.plan()
+      }
+      const mayHaveStarted = task()?.desired === 'running'
+      cluster.update(service, specOf('third'))
+      cluster.plan()
+      const isPrepared = heard === 'ready' || heard === 'starting'
+      t.same([mayHaveStarted, task()?.desired === 'running'], [isPrepared, isPrepared], heard)
+    }
+  })
+
 await t.test('a failure propagates to every service that depends on it, even indirectly', async (t) => {
   const cluster = new JobCluster()
   const seed = cluster.service('seed', { mode: { job: {} }, restart: { when: 'none' } })
