@@ -57,8 +57,8 @@ function rejectLostMajority(planner: ReleasePlanner, group: readonly Service[], 
 }
 
 function rejection(why: string): SkeinError {
-  const detail = { what: 'members', reason: 'availability-at-risk' } as const
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `${why}; nothing was changed`, detail)
+  const message = `${why}; nothing was changed`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'members', reason: 'availability-at-risk' })
 }
 
 /** The services whose update must end before the release starts the `stopping` ones again, or their successors. */

@@ -73,11 +73,16 @@ t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to an
 t.test('random bytes either decode or are refused cleanly', async (t) => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-      const fault = scanMessagePack(bytes)
-      if (fault === undefined) decode(bytes, limitBytes)
-      else t.throws(() => decode(bytes, limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+      if (scanMessagePack(bytes) !== undefined)
+        return void t.throws(() => decode(bytes, limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+      try {
+        decode(bytes, limitBytes)
+      } catch (error) {
+        // The scan checks the structure. A map whose key is a map, a list or bytes is well formed, but is no object.
+        t.match(error, { code: 'ERR_SKEIN_BAD_MESSAGE', message: /Invalid property type/ })
+      }
     }),
-    { numRuns: 1000 },
+    { numRuns: 1000, examples: [[Uint8Array.of(0x81, 0x80, 0)]] },
   )
   t.end()
 })
