@@ -65,7 +65,9 @@ function isDoneInRelease({ inRelease, specVersion }: ServiceObservation['goal'],
   if (inRelease === 'bystander') return service.stopped !== undefined || interruption === 'superseded'
   if (inRelease === undefined) return false
   if (interruption === 'superseded') return service.rollout?.lastGoodVersion === specVersion
-  return service.stopped?.hasWorked === true && interruption === undefined
+  if (service.stopped === undefined || interruption !== undefined) return false
+  // A restart gives the same spec a new version, which a stop may interrupt before it has worked too.
+  return service.stopped.hasWorked === true || (service.rollout?.lastGoodVersion ?? 0) >= (specVersion ?? Infinity)
 }
 
 /** A service with a network problem has not converged, although tasks that cannot reach each other may all look healthy. */

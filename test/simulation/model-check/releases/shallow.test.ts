@@ -9,7 +9,11 @@ import { runSearch, testSearch } from './test-search.js'
 testSearch('to depth two', ['--depth', '2'])
 
 // Only the wide search in ../deep/ reaches these.
-for (const history of ['deploy,fail migration,update admin', 'deploy,starting,update admin,stop admin'])
+for (const history of [
+  'deploy,fail migration,update admin',
+  'deploy,starting,update admin,stop admin',
+  'deploy,starting,restart admin,stop admin',
+])
   t.test(`all properties of releases hold for ${history}`, async (t) => {
     const { code, output } = await runSearch(['--scope', 'everything', '--replay', history])
     t.equal(code, 0, 'no property is violated', { output })
