@@ -9,6 +9,9 @@ import type { Container } from '../../drill/simulated/engine.js'
 import { names, versionOf } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
+/** A node waits this long for its engine's response, before it counts the engine as unresponsive. */
+const responseTimeoutMs = 3_000
+
 export class ObservedChecker {
   readonly #sim: PairSimulation
   readonly #followed = new WeakSet<Store>()
@@ -17,6 +20,8 @@ export class ObservedChecker {
   /** The longest such time, by version. */
   readonly #longestMs = new Map<string, number>()
   readonly #checked = new Set<string>()
+  /** When a manager first saw each version run, and whether its engine was frozen then. */
+  readonly #firstSeen = new Map<string, { readonly atMs: number; readonly wasFrozen: boolean }>()
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
@@ -53,6 +58,11 @@ export class ObservedChecker {
     if (service === undefined) return
     const { rollout, spec } = service
     const version = versionOf(service)
+    const runs = [...store.view().tasksOfService(service.id)].some(
+      ({ specVersion, observed }) => specVersion === service.specVersion && observed === 'running',
+    )
+    if (runs && !this.#firstSeen.has(version))
+      this.#firstSeen.set(version, { atMs: this.#sim.time.nowMs, wasFrozen: this.#isFrozen(version) })
     // The store claims that a version works by marking it as proven, by counting an updated replica as `done`, or by having
     // canary tasks with nothing left to wait for.
     const areCanariesReady = rollout?.canary?.stage === 'watching' && rollout.canary.reason === undefined
@@ -60,10 +70,26 @@ export class ObservedChecker {
     if (!hasProof || this.#checked.has(version)) return
     this.#checked.add(version)
     const [observedMs, monitorMs] = [this.#longestMs.get(version) ?? 0, spec.update?.monitorMs ?? defaultMonitorMs]
-    if (observedMs < monitorMs)
+    if (observedMs < monitorMs && !this.#seemedSlow(version, monitorMs))
       this.#sim.checker.finds({
         promise: 'observed',
         text: `${version} passes its monitor period of ${monitorMs} ms after ${Math.round(observedMs)} ms of observed time`,
       })
+  }
+
+  /**
+   * True if the whole period lay in the last seconds of a freeze, as after a leader's outage. The engine then responded within the
+   * timeout, and nobody can tell that from a slow engine.
+   */
+  #seemedSlow(version: string, monitorMs: number): boolean {
+    const { atMs = 0, wasFrozen = false } = this.#firstSeen.get(version) ?? {}
+    const sinceMs = this.#sim.time.nowMs - atMs
+    return wasFrozen && !this.#isFrozen(version) && sinceMs >= monitorMs && sinceMs <= responseTimeoutMs
+  }
+
+  #isFrozen(version: string): boolean {
+    return this.#sim.hosts.some(
+      ({ engine }) => engine.isFrozen && [...engine.containers].some(({ program }) => program.version === version),
+    )
   }
 }
