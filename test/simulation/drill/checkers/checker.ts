@@ -72,7 +72,11 @@ export class DrillChecker {
 
   /** Undefined if every client has been served for two seconds without a failure. */
   findUnserved(): string | undefined {
-    const client = this.#clients.find(({ wellSinceMs }) => wellSinceMs > performance.now() - 2_000)
+    const fromMs = performance.now() - 2_000
+    // A request that hangs has not failed yet, but its fault must stay in the journal until it does.
+    const hanging = this.#clients.find(({ failure, servedAtMs }) => failure === undefined && servedAtMs < fromMs)
+    if (hanging !== undefined) return `${hanging.errand} through ${hanging.door.name}: waits for a response`
+    const client = this.#clients.find(({ wellSinceMs }) => wellSinceMs > fromMs)
     return client && `${client.errand} through ${client.door.name}: ${client.failure?.text ?? 'has only just succeeded'}`
   }
 

@@ -45,6 +45,8 @@ export class Client {
   failure: Failure | undefined
   /** The start of the first success after the last failure. */
   wellSinceMs = Infinity
+  /** When its last successful request ended. */
+  servedAtMs = -Infinity
   successes = 0
   readonly #observer: ClientObserver
   readonly #agent = new Agent({ keepAlive: true })
@@ -71,6 +73,7 @@ export class Client {
       if (this.failure !== undefined) this.#observer.recovered(this.failure)
       this.failure = undefined
       this.wellSinceMs = Math.min(this.wellSinceMs, startMs)
+      this.servedAtMs = performance.now()
       this.successes++
     }
     this.#agent.destroy()

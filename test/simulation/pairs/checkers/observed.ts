@@ -20,8 +20,8 @@ export class ObservedChecker {
   /** The longest such time, by version. */
   readonly #longestMs = new Map<string, number>()
   readonly #checked = new Set<string>()
-  /** When a manager first saw each version run, and whether its engine was frozen then. */
-  readonly #firstSeen = new Map<string, { readonly atMs: number; readonly wasFrozen: boolean }>()
+  /** When the present leader first saw each version run, and whether its engine was frozen then. */
+  readonly #firstSeen = new Map<string, { readonly by: Store; readonly atMs: number; readonly wasFrozen: boolean }>()
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
@@ -61,8 +61,8 @@ export class ObservedChecker {
     const runs = [...store.view().tasksOfService(service.id)].some(
       ({ specVersion, observed }) => specVersion === service.specVersion && observed === 'running',
     )
-    if (runs && !this.#firstSeen.has(version))
-      this.#firstSeen.set(version, { atMs: this.#sim.time.nowMs, wasFrozen: this.#isFrozen(version) })
+    if (runs && store === this.#sim.leader?.peer?.manager.store && this.#firstSeen.get(version)?.by !== store)
+      this.#firstSeen.set(version, { by: store, atMs: this.#sim.time.nowMs, wasFrozen: this.#isFrozen(version) })
     // The store claims that a version works by marking it as proven, by counting an updated replica as `done`, or by having
     // canary tasks with nothing left to wait for.
     const areCanariesReady = rollout?.canary?.stage === 'watching' && rollout.canary.reason === undefined
