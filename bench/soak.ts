@@ -1,6 +1,7 @@
 /**
  * Whether three managers stay flat under churn. The first part fills their histories, and further parts repeat the same work
- * until the longest history, one hour, has passed. test/virtual/control/manager/ does the same in virtual time.
+ * until the longest history, one hour, has passed.
+ * test/virtual/control/manager/heap.release.test.ts does the same in virtual time.
  * Needs Linux and busybox. Options: --minutes N --snapshots DIR (heap snapshots of each manager) --format json.
  */
 import { execFileSync } from 'node:child_process'
