@@ -1,6 +1,7 @@
 /** Ends a connection that was opened only to see whether a port accepts it. */
 
 import type { Duplex } from 'node:stream'
+import { realTimers } from '../timers.js'
 
 /**
  * Closing at once would reset the connection if the server sends a greeting, or if a proxy is in between. That crashes a server
@@ -9,8 +10,8 @@ import type { Duplex } from 'node:stream'
  */
 export function endProbe(stream: Duplex, lingerMs = 5_000): Promise<void> {
   if (stream.destroyed) return Promise.resolve()
-  const timer = setTimeout(() => stream.destroy(), lingerMs).unref()
+  const timer = realTimers.setTimeout(() => stream.destroy(), lingerMs).unref()
   const closed = new Promise<void>((resolve) => stream.on('error', () => {}).on('close', () => resolve()))
   stream.resume().end()
-  return closed.finally(() => clearTimeout(timer))
+  return closed.finally(() => realTimers.clearTimeout(timer))
 }

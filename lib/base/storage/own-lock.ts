@@ -7,7 +7,8 @@
  */
 import { closeSync, fstatSync, openSync, readdirSync, readFileSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { pause } from '../pause.js'
+import { systemClock, systemRandom } from '../system.js'
 
 /** Bounds the wait for another attempt, because the app may keep the directory open for a reason of its own. */
 const triesMax = 200
@@ -27,7 +28,7 @@ export async function unlessLockedHere<T>(dir: string, lock: () => Promise<T>): 
     } finally {
       if (own !== undefined) closeSync(own)
     }
-    await sleep(Math.random() * pauseMsMax)
+    await pause(systemClock, systemRandom() * pauseMsMax)
   }
 }
 
