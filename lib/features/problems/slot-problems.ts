@@ -17,6 +17,7 @@ import {
   taskStateRank,
   wasDisplaced,
 } from '../../model/tasks/task.js'
+import { runsMigration } from '../../protocol/store/resources/service/migrations.js'
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
 /**
@@ -119,11 +120,12 @@ function classifySlot(
   const node = [task.node, earlier.at(-1)?.node, ...owners].find((each) => each !== undefined && hasProblem(each))
   if (node !== undefined) return { kind: 'node', task, node, sinceMs }
   if (waitsForData(task)) return { kind: 'data', task, sinceMs }
-  // The desired state `ready` means that the replacement is waiting for its restart.
-  if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))
+  // The desired state `ready` means that the replacement is waiting for its restart. A migration has it until it is prepared.
+  const awaitsRestart = task.desired === 'ready' && (task.startAfterMs !== undefined || !runsMigration(view, task))
+  if (first !== undefined && last !== undefined && (task.observed !== 'pending' || awaitsRestart))
     return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs }
   // A task that completes and is restarted repeats on purpose.
-  if (earlier.at(-1)?.observed === 'complete' && task.desired === 'ready') return 'finished'
+  if (earlier.at(-1)?.observed === 'complete' && awaitsRestart) return 'finished'
   return { kind: task.observed === 'pending' ? 'pending' : 'starting', task, sinceMs }
 }
 
