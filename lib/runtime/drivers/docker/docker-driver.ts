@@ -38,6 +38,7 @@ import { EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
 import { HostChecker } from './host/host-check.js'
 import { describeOtherNodes } from './host/other-nodes.js'
 import { isProbe } from './host/probe.js'
+import { forPlatform } from './images/image-platform.js'
 import type { DockerStore } from './images/image-store.js'
 import { PausedContainers } from './interruptions/pauses.js'
 import { EndedLogs } from './leftovers/ended-logs.js'
@@ -273,7 +274,7 @@ export class DockerDriver {
         // container too.
         if (found.State.Paused && wasPausedByPeer(found.Id))
           await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
-        const imageHealth = await this.#imageHealth(found.Image).catch(ignoreStatuses(404))
+        const imageHealth = await this.#imageHealth(task, found.Image).catch(ignoreStatuses(404))
         await this.data.adopt(task, found)
         this.#uploadedFiles.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
@@ -442,8 +443,10 @@ export class DockerDriver {
     }
   }
 
-  async #imageHealth(image: string): Promise<HealthCheck | undefined> {
-    return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
+  async #imageHealth({ spec }: Assigned, name: string): Promise<HealthCheck | undefined> {
+    const found = { name, info: await this.#engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`) }
+    const { info } = await forPlatform(this.#engine, found, spec.container?.platform, new AbortController().signal)
+    return imageHealthOf((info.Config as ImageConfig | null) ?? {})
   }
 
   async #create(task: Assigned, setup: ContainerSetup, signal: AbortSignal): Promise<string> {

@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { connect } from '../../../../lib/index.js'
 import { enterLab, eventually, type TestEngine } from '../../../support/engine.js'
-import { cliOf, publish, runIn } from '../../../support/engine-cli.js'
+import { cliOf, containersOf, publish, runIn } from '../../../support/engine-cli.js'
 import { upInLab } from '../../../support/lab-peer.js'
 
 const lab = await enterLab()
@@ -120,4 +120,24 @@ t.test('a credential helper serves the pulls of `default`, and no other namespac
   t.match(await laptop.services.create(spec, { wait: true, deadlineMs: 120_000 }), { spec: { task: { image: /@sha256:/ } } })
   t.equal(await runIn(c, 'private', 'cat /version'), 'private')
   await t.rejects(laptop.namespace('team').services.create(spec, { wait: true, deadlineMs: 120_000 }), /access denied/)
+})
+
+t.test('an image keeps its VOLUME and its HEALTHCHECK on an engine that already has its layers', async (t) => {
+  const changes = ['VOLUME /data', 'HEALTHCHECK --interval=200ms --retries=1 CMD test ! -e /tmp/sick']
+  await b.importBusybox('notes:1', { files: { '/version': 'notes' }, changes })
+  await laptop.images.push('notes:1', { socket: b.socket })
+  await laptop.services.create({ name: 'notes', task: { image: 'notes:1', ...idle }, ...on('b') }, { wait: true })
+  const fallIll = async (): Promise<void> => {
+    const [sick] = await containersOf(b, 'notes')
+    await runIn(b, 'notes', 'echo line >> /data/notes; touch /tmp/sick')
+    await eventually('the unhealthy task is replaced', async () => (await containersOf(b, 'notes')).some((id) => id !== sick))
+  }
+  await fallIll()
+  t.equal(await runIn(b, 'notes', 'cat /data/notes'), 'line', 'the next task has the data')
+
+  await laptop.services.wait('notes')
+  await others[0]?.end('SIGKILL')
+  others.push(await upInLab(b, 'b', helper))
+  await fallIll()
+  t.equal(await runIn(b, 'notes', 'cat /data/notes'), 'line\nline', 'a restarted peer still checks the health')
 })

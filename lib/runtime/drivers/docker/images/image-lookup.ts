@@ -17,6 +17,7 @@ import { scopedImage } from '../../../../model/tenants/scope.js'
 import type { EngineCalls, RegistryAnswer } from '../../engine-store.js'
 import { type Engine, type EngineSetup, isPodman, statusOf } from '../engine.js'
 import { markerTagOf } from './image-marks.js'
+import { forPlatform } from './image-platform.js'
 import { authHeader, failureOf, inspectImage, serverOf } from './image-requests.js'
 import type { RegistryAccess } from './registry-client.js'
 
@@ -34,7 +35,8 @@ export async function findImage(
   const found = await inspectImage(engine, scopedImage(owner, image), signal)
   if (found === undefined) return {}
   const { Id: id, RepoTags, RepoDigests, Created } = found
-  const volumes = Object.keys(found.Config?.Volumes ?? {})
+  const { info } = await forPlatform(engine, { name: id, info: found }, undefined, signal)
+  const volumes = Object.keys(info.Config?.Volumes ?? {})
   const local = { id, ...(volumes.length > 0 && { volumes }) }
   const digest = (RepoDigests ?? [])
     .map(readImage)

@@ -3,6 +3,13 @@
  */
 import type Dockerode from 'dockerode'
 import { type Engine, ignoreStatuses } from '../engine.js'
+import { hasContainerdStore } from './image-requests.js'
+
+export interface ReadyImage {
+  /** What to create the container from: a reference or an id. */
+  readonly name: string
+  readonly info: Dockerode.ImageInspectInfo
+}
 
 /** The 32-bit architecture that a 64-bit host also runs. */
 const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
@@ -37,10 +44,34 @@ export function variantFor(variants: readonly ImageVariant[], wanted: string): I
 }
 
 /**
+ * Describes the image's variant for the platform, if the engine has one. Read an image's `Config` only from this result: after a
+ * pull or a load that has skipped layers, containerd's store describes nothing, not even the volumes and the health check.
+ * @param platform Default: the engine's own.
+ */
+export async function forPlatform(
+  engine: Engine,
+  image: ReadyImage,
+  platform: string | undefined,
+  signal: AbortSignal,
+): Promise<ReadyImage> {
+  const { Os, Arch } = await engine.version(signal)
+  const wanted = platform ?? `${Os}/${Arch}`
+  const isDescribed = Boolean(image.info.Architecture) && fitOf(image.info, wanted) === 'exact'
+  if (isDescribed || !(await hasContainerdStore(engine, signal))) return image
+  const Config = await variantConfig(engine, image.name, wanted)
+  return Config === undefined ? image : { ...image, info: describedAs({ ...image.info, Config }, wanted) }
+}
+
+export function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Dockerode.ImageInspectInfo {
+  const [Os = '', Architecture = ''] = platform.split('/')
+  return { ...info, Os, Architecture }
+}
+
+/**
  * The settings of an image's variant in containerd's store, or undefined if the engine lacks that variant. Before API 1.49 the
  * engine describes only one variant, so this creates a container, which never starts.
  */
-export async function variantConfig(
+async function variantConfig(
   engine: Engine,
   name: string,
   platform: string,

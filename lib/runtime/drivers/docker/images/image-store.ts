@@ -38,16 +38,10 @@ import { ImageLedger } from './image-ledger.js'
 import { loadImage } from './image-load.js'
 import { accessOf, checkLogin, findImage, isInsecure, queryRegistry } from './image-lookup.js'
 import { markerTagOf, variantName } from './image-marks.js'
-import { fitOf, variantConfig, variantFor } from './image-platform.js'
+import { describedAs, fitOf, forPlatform, type ReadyImage, variantFor } from './image-platform.js'
 import { pullImage } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
 import { lendImage, pinForTenant } from './tenant-images.js'
-
-export interface ReadyImage {
-  /** What to create the container from: a reference or an id. */
-  readonly name: string
-  readonly info: Dockerode.ImageInspectInfo
-}
 
 /** What the store needs from the running driver. It is looked up on each use, because each start of the peer has its own driver. */
 export interface StoreDriver {
@@ -213,17 +207,14 @@ export class DockerStore implements EngineStore {
       const wanted = platform ?? `${Os}/${Arch}`
       // Without `localImage`, the image comes from a registry. With `stored`, a digest, it comes from the cluster's blob store.
       // Otherwise it must already be in this engine.
+      const findUnpulled = ({ stored, ...local }: LocalImage): Promise<ReadyImage> =>
+        stored === undefined
+          ? findLocal(engine, spec, local, this.#host.nodeName?.(), signal)
+          : this.#enqueueLoad(engine, id, spec, { ...local, stored }, signal)
       const ready =
         localImage === undefined
           ? await this.#fetchFor(spec, engine, image, platform, `${Os}/${Arch}`, signal)
-          : localImage.stored !== undefined
-            ? await this.#enqueueLoad(engine, id, spec, { ...localImage, stored: localImage.stored }, signal)
-            : await forPlatform(
-                engine,
-                await findLocal(engine, spec, localImage, this.#host.nodeName?.(), signal),
-                wanted,
-                signal,
-              )
+          : await forPlatform(engine, await findUnpulled(localImage), wanted, signal)
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
       // The fit is `exact`, `runs` (a 32-bit image on its 64-bit platform) or `none`.
       if (fitOf(ready.info, wanted) !== 'none') return ready
@@ -397,20 +388,6 @@ async function findPulled(engine: Engine, image: string, signal: AbortSignal): P
     if (info !== undefined) return { name, info }
   }
   return undefined
-}
-
-/** Describes the image's variant for the platform, if the engine has one. */
-async function forPlatform(engine: Engine, image: ReadyImage, platform: string, signal: AbortSignal): Promise<ReadyImage> {
-  // If a pull has skipped layers, containerd's store describes nothing of the image, not even its volumes and health check.
-  const isDescribed = Boolean(image.info.Architecture) && fitOf(image.info, platform) === 'exact'
-  if (isDescribed || !(await hasContainerdStore(engine, signal))) return image
-  const Config = await variantConfig(engine, image.name, platform)
-  return Config === undefined ? image : { ...image, info: describedAs({ ...image.info, Config }, platform) }
-}
-
-function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Dockerode.ImageInspectInfo {
-  const [Os = '', Architecture = ''] = platform.split('/')
-  return { ...info, Os, Architecture }
 }
 
 /**
