@@ -119,7 +119,10 @@ function foundOps(
   )
   // Without a container, the newest volume is the one that the slot's tasks on this node have had.
   const earlier = isNewest && !volume.isAnonymous ? ofSlot.filter((task) => hasStarted(task) && isTerminal(task.observed)) : []
-  return [...forget, useOp(name, users.length > 0 ? users : earlier)]
+  // Backups and moves look for a VOLUME only if the service is marked, and a task of 0.9.0 may have started without that mark.
+  const unmarked = users.filter(({ specVersion }) => specVersion > (view.service(id)?.imageVolumesVersion ?? 0))
+  const marks = volume.isAnonymous ? [] : unmarked.map(({ specVersion }): Op => ({ op: 'service.imageVolumes', id, specVersion }))
+  return [...forget, ...marks, useOp(name, users.length > 0 ? users : earlier)]
 }
 
 /** Undefined for a volume of another cluster that shares the engine, and for one that only claims to be the service's. */

@@ -7,6 +7,7 @@
  */
 import t from 'tap'
 import type { NodeEngines } from '../../../../lib/control/manager/engines/engines.js'
+import { surveyOps } from '../../../../lib/features/volumes/slots/survey.js'
 import { hasLostItsSlot } from '../../../../lib/features/volumes/slots/volume-use.js'
 import { chooseCopies } from '../../../../lib/features/volumes/transfers/adopt.js'
 import { type DataQuery, evaluateData } from '../../../../lib/features/volumes/transfers/data-decision.js'
@@ -16,7 +17,7 @@ import { rebindOps } from '../../../../lib/features/volumes/transfers/rebind.js'
 import { reserveOps } from '../../../../lib/features/volumes/transfers/reserve.js'
 import { bindCommand } from '../../../../lib/model/data/volume.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
-import type { Task } from '../../../../lib/model/tasks/task.js'
+import { type Task, taskId } from '../../../../lib/model/tasks/task.js'
 import type { DataInspection } from '../../../../lib/runtime/drivers/engine-store.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 
@@ -218,4 +219,18 @@ t.test('a service waits while Compose or Swarm runs the same service on the data
   t.equal(resultOf(used, writtenBy('shop_backup'), { service }), 'go')
   t.equal(resultOf(used, writtenBy('shop_db'), { service, isWritten: false }), 'go')
   t.equal(resultOf({ ...used, acceptsWriters: true }, writtenBy('shop_db'), { service }), 'go')
+})
+
+t.test('a service is known to have data in a VOLUME once its node reports one for a running task', async (t) => {
+  for (const isAnonymous of [false, true]) {
+    const { cluster } = clusterOfThree(8)
+    const db = cluster.service('db', mounting(1, []))
+    cluster.settle()
+    const [task] = cluster.running(db) as [Task]
+    const volume = { name: 'a'.repeat(64), service: db, slot: 1, path: '/data', isOurs: true, createdAtMs: 0 }
+    const found = [{ ...volume, isAnonymous, users: [taskId(task)] }]
+    for (const op of surveyOps(cluster.tables, { node: task.node ?? '', found, before: new Set() })) cluster.apply(op)
+    t.equal([...cluster.tables.automaticVolumes()].length, 1)
+    t.equal(cluster.tables.service(db)?.imageVolumesVersion, isAnonymous ? undefined : task.specVersion)
+  }
 })
