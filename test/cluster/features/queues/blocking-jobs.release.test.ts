@@ -32,8 +32,13 @@ for (const blockMs of [12_000, 25_000, 45_000])
       for (const app of workers) if (app !== first) await app.call('work')
 
       const writeOutcomes = new Set<string>()
+      const isFirstRun = () => cluster.jobHistory.length === 1
       while ((await others[0]!.call('state')) !== 'completed') {
-        for (const app of others) if (cluster.jobHistory.length === 1) writeOutcomes.add(await app.call('write'))
+        for (const app of others) {
+          const outcome = isFirstRun() && (await app.call('write'))
+          // A second run blocks a second manager, and may begin during the write.
+          if (outcome && isFirstRun()) writeOutcomes.add(outcome)
+        }
         await sleep(500)
       }
       t.ok(
