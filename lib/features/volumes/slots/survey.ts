@@ -103,9 +103,13 @@ function foundOps(
     tasks: tasks.map(taskId),
     isFound: true,
   })
+  // Backups and moves look for a VOLUME only if the service is marked, and a task of 0.9.0 may have started without that mark.
+  const unmarked = users.filter(({ specVersion }) => specVersion > (view.service(id)?.imageVolumesVersion ?? 0))
+  const marks = volume.isAnonymous ? [] : unmarked.map(({ specVersion }): Op => ({ op: 'service.imageVolumes', id, specVersion }))
   if (binding !== undefined) {
+    if (volumeOwnerOf(view, binding.name)?.node !== node) return []
     const hasChanged = users.some((task) => binding.automatic?.tasks.includes(taskId(task)) === false)
-    return hasChanged && volumeOwnerOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
+    return [...(binding.automatic?.kind === 'image' ? marks : []), ...(hasChanged ? [useOp(binding.name, users)] : [])]
   }
   const [copy] = retiredOn(view, node).filter(({ sources }) => sources[0] === volume.name)
   if (copy !== undefined) return users.length > 0 && !isGivenUp(view, copy) ? [useOp(copy.names[0] ?? '', users)] : []
@@ -119,9 +123,6 @@ function foundOps(
   )
   // Without a container, the newest volume is the one that the slot's tasks on this node have had.
   const earlier = isNewest && !volume.isAnonymous ? ofSlot.filter((task) => hasStarted(task) && isTerminal(task.observed)) : []
-  // Backups and moves look for a VOLUME only if the service is marked, and a task of 0.9.0 may have started without that mark.
-  const unmarked = users.filter(({ specVersion }) => specVersion > (view.service(id)?.imageVolumesVersion ?? 0))
-  const marks = volume.isAnonymous ? [] : unmarked.map(({ specVersion }): Op => ({ op: 'service.imageVolumes', id, specVersion }))
   return [...forget, ...marks, useOp(name, users.length > 0 ? users : earlier)]
 }
 

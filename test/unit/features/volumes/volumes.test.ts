@@ -234,3 +234,17 @@ t.test('a service is known to have data in a VOLUME once its node reports one fo
     t.equal(cluster.tables.service(db)?.imageVolumesVersion, isAnonymous ? undefined : task.specVersion)
   }
 })
+
+t.test('a service is also marked if a leader of 0.9.0 has already recorded its VOLUME', async (t) => {
+  const { cluster } = clusterOfThree(8)
+  const db = cluster.service('db', mounting(1, []))
+  cluster.settle()
+  const [task] = cluster.running(db) as [Task]
+  const volume = { name: 'a'.repeat(64), service: db, slot: 1, path: '/data', isOurs: true, createdAtMs: 0 }
+  const found = [{ ...volume, isAnonymous: false, users: [taskId(task)] }]
+  const survey = () => surveyOps(cluster.tables, { node: task.node ?? '', found, before: new Set() })
+  for (const op of survey().filter(({ op }) => op !== 'service.imageVolumes')) cluster.apply(op)
+  for (const op of survey()) cluster.apply(op)
+  t.equal(cluster.tables.service(db)?.imageVolumesVersion, task.specVersion)
+  t.same(survey(), [], 'the next survey writes nothing')
+})
