@@ -443,9 +443,18 @@ export class DockerDriver {
     }
   }
 
-  async #imageHealth({ spec }: Assigned, name: string): Promise<HealthCheck | undefined> {
+  async #imageHealth({ id, spec }: Assigned, name: string): Promise<HealthCheck | undefined> {
     const found = { name, info: await this.#engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`) }
-    const { info } = await forPlatform(this.#engine, found, spec.container?.platform, new AbortController().signal)
+    const { info } = await forPlatform(this.#engine, found, spec.container?.platform, new AbortController().signal).catch(
+      (error: unknown) => {
+        // A rejection would end the recovery, which removes this container and all later ones.
+        this.#host.logger.warn(
+          { task: id, why: messageOf(error) },
+          "could not read the image's health check; the task runs without it",
+        )
+        return found
+      },
+    )
     return imageHealthOf((info.Config as ImageConfig | null) ?? {})
   }
 

@@ -35,7 +35,8 @@ export async function findImage(
   const found = await inspectImage(engine, scopedImage(owner, image), signal)
   if (found === undefined) return {}
   const { Id: id, RepoTags, RepoDigests, Created } = found
-  const { info } = await forPlatform(engine, { name: id, info: found }, undefined, signal)
+  // An engine that cannot create a container, as on a full disk, still has the image.
+  const { info } = await forPlatform(engine, { name: id, info: found }, undefined, signal).catch(() => ({ info: found }))
   const volumes = Object.keys(info.Config?.Volumes ?? {})
   const local = { id, ...(volumes.length > 0 && { volumes }) }
   const digest = (RepoDigests ?? [])

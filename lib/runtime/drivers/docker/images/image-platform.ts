@@ -58,8 +58,12 @@ export async function forPlatform(
   const wanted = platform ?? `${Os}/${Arch}`
   const isDescribed = Boolean(image.info.Architecture) && fitOf(image.info, wanted) === 'exact'
   if (isDescribed || !(await hasContainerdStore(engine, signal))) return image
-  const Config = await variantConfig(engine, image.name, wanted)
-  return Config === undefined ? image : { ...image, info: describedAs({ ...image.info, Config }, wanted) }
+  const Config = await variantConfig(engine, image.name, wanted, [400, 404, 500])
+  if (Config !== undefined) return { ...image, info: describedAs({ ...image.info, Config }, wanted) }
+  if (image.info.Architecture) return image
+  // The engine may still run another variant, such as a 32-bit one. Its own failure, as on a full disk, must not mean "no VOLUME".
+  const other = await variantConfig(engine, image.name, undefined, [400, 404])
+  return other === undefined ? image : { ...image, info: { ...image.info, Config: other } }
 }
 
 export function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Dockerode.ImageInspectInfo {
@@ -70,18 +74,21 @@ export function describedAs(info: Dockerode.ImageInspectInfo, platform: string):
 /**
  * The settings of an image's variant in containerd's store, or undefined if the engine lacks that variant. Before API 1.49 the
  * engine describes only one variant, so this creates a container, which never starts.
+ * @param lacking The statuses that mean that the engine lacks the variant.
  */
 async function variantConfig(
   engine: Engine,
   name: string,
-  platform: string,
+  platform: string | undefined,
+  lacking: readonly number[],
 ): Promise<Dockerode.ImageInspectInfo['Config'] | undefined> {
   const request = { query: { platform }, body: { Image: name, Cmd: ['true'], HostConfig: { NetworkMode: 'none' } } }
-  const created = await engine.call<{ Id: string }>('POST', '/containers/create', request).catch(ignoreStatuses(400, 404, 500))
+  const created = await engine.call<{ Id: string }>('POST', '/containers/create', request).catch(ignoreStatuses(...lacking))
   if (created === undefined) return undefined
   try {
     return (await engine.read<Pick<Dockerode.ImageInspectInfo, 'Config'>>(`/containers/${created.Id}/json`)).Config
   } finally {
-    await engine.call('DELETE', `/containers/${created.Id}`, { query: { v: true } })
+    // A prune may be removing it too.
+    await engine.call('DELETE', `/containers/${created.Id}`, { query: { v: true } }).catch(ignoreStatuses(404, 409))
   }
 }
