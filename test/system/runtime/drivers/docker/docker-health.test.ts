@@ -44,7 +44,7 @@ await t.test("a one-off job runs in the service's image", async (t) => {
 })
 
 await t.test('an image that the engine does not describe', async (t) => {
-  if (!(await engine.hasContainerdStore())) return t.pass('the classic store describes every image')
+  if (!(await engine.hasContainerdStore())) return void t.pass('the classic store describes every image')
   // The engine is real, but replies as it does for an image without some layers. `fault` can fail a request.
   let fault = (_method: string, _path: string, _query: object): number | undefined => undefined
   const { call } = Engine.prototype
