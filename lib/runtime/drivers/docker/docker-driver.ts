@@ -38,7 +38,7 @@ import { EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
 import { HostChecker } from './host/host-check.js'
 import { describeOtherNodes } from './host/other-nodes.js'
 import { isProbe } from './host/probe.js'
-import { forPlatform } from './images/image-platform.js'
+import { healthOfAdopted } from './images/adopted-health.js'
 import type { DockerStore } from './images/image-store.js'
 import { PausedContainers } from './interruptions/pauses.js'
 import { EndedLogs } from './leftovers/ended-logs.js'
@@ -274,7 +274,7 @@ export class DockerDriver {
         // container too.
         if (found.State.Paused && wasPausedByPeer(found.Id))
           await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
-        const imageHealth = await this.#imageHealth(task, found.Image).catch(ignoreStatuses(404))
+        const imageHealth = await healthOfAdopted(this.#engine, task, found.Image, this.#host.logger)
         await this.data.adopt(task, found)
         this.#uploadedFiles.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
@@ -441,21 +441,6 @@ export class DockerDriver {
       this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
       return []
     }
-  }
-
-  async #imageHealth({ id, spec }: Assigned, name: string): Promise<HealthCheck | undefined> {
-    const found = { name, info: await this.#engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`) }
-    const { info } = await forPlatform(this.#engine, found, spec.container?.platform, new AbortController().signal).catch(
-      (error: unknown) => {
-        // A rejection would end the recovery, which removes this container and all later ones.
-        this.#host.logger.warn(
-          { task: id, why: messageOf(error) },
-          "could not read the image's health check; the task runs without it",
-        )
-        return found
-      },
-    )
-    return imageHealthOf((info.Config as ImageConfig | null) ?? {})
   }
 
   async #create(task: Assigned, setup: ContainerSetup, signal: AbortSignal): Promise<string> {
