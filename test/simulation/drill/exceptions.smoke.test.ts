@@ -208,6 +208,16 @@ const table: readonly [name: RegExp, disturbances: readonly Disturbance[], insid
       ],
     ],
     [
+      /bind cannot reach/,
+      lost('h1'),
+      [command('volume bind', 'PRECONDITION/engine-failed', 165, { store: 'db' })],
+      [
+        command('volume bind', 'PRECONDITION/engine-failed', 166, { store: 'db' }),
+        command('volume bind', 'PRECONDITION/engine-failed', 110, { store: 'cache' }),
+        command('volume bind', 'PRECONDITION/data-unavailable', 110, { store: 'db' }),
+      ],
+    ],
+    [
       /backup loses/,
       lost('h1'),
       [command('backup', 'LINK_LOST', 110)],

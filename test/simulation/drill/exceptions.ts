@@ -185,6 +185,16 @@ const commands: readonly DrillException[] = [
     },
   },
   {
+    name: 'a bind cannot reach the node that it names',
+    why: 'Only that node knows whether it has the data. Nothing is changed, and the command can be repeated.',
+    covers: {
+      command: ({ command, code, store, startMs }, at) =>
+        command === 'volume bind' &&
+        code === 'PRECONDITION/engine-failed' &&
+        faultsOf([store ?? ''], at).some((each) => isWithinRecovery(each, startMs)),
+    },
+  },
+  {
     name: 'a backup loses the manager that sends it',
     why: 'The backup is one state of that manager, and part of it has been delivered. The command can be repeated.',
     covers: {
