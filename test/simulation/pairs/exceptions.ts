@@ -12,7 +12,7 @@ import type { Exception } from '../../support/exceptions.js'
 import type { Anomaly } from './checkers/anomaly.js'
 import type { Rollout } from './checkers/progress.js'
 import { isUnplanned, noticeMs, type Outage, since } from './simulation/outages.js'
-import { names, progressDeadlineMs } from './simulation/shapes.js'
+import { isGood, names, progressDeadlineMs, versionOf } from './simulation/shapes.js'
 import type { PairSimulation } from './simulation/simulation.js'
 
 /**
@@ -290,6 +290,16 @@ export const exceptions: readonly Rule[] = [
     why: 'Nothing tells it from a broken version. Repeating the deploy must succeed.',
     kinds: ['failure'],
     covers: ({ reason = '', version = '' }, { ledger }) => pastDeadline.includes(reason) && ledger.longUnready.has(version),
+  },
+  {
+    name: 'the good version stays unready during the rollback of a broken one',
+    why: 'The app itself refuses traffic, so the rollback cannot be confirmed. The error names both causes.',
+    kinds: ['failure'],
+    covers({ reason, about, version = '' }, { ledger, records }) {
+      const service = records.service()
+      if (reason !== 'UPDATE_PAUSED' || about !== undefined || service === undefined) return false
+      return !isGood(version) && service.rollout?.rollback !== undefined && ledger.longUnready.has(versionOf(service))
+    },
   },
   {
     name: 'a deploy to a stopped service ends as pending',

@@ -22,6 +22,7 @@ const explainingProblems = {
   'the verdict on a timed canary': ['rollout'],
   growth: ['autoscale'],
   'a shrink': ['autoscale'],
+  sleep: ['autoscale'],
 } satisfies Record<string, readonly Problem['kind'][]>
 type DueWork = keyof typeof explainingProblems
 
@@ -42,13 +43,16 @@ export class DueChecker {
     const needed =
       spec.autoscale && !service.stopped ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
     const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
+    const hasSurplus = desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0
     // `workers.owed` holds the unfinished queue jobs. A canary in the state `watching` is due for promotion at `promoteAt`.
     const due: Record<DueWork, boolean> = {
       'a scheduled copy': await this.#isCopyDue(service),
       'a job': !service.stopped && workers.owed.size > 0 && workers.busy.size === 0,
       'the verdict on a timed canary': promoteAt !== undefined && promoteAt.getTime() < time.clock.wallMs(),
       growth: desired < Math.floor(needed),
-      'a shrink': desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0,
+      'a shrink': hasSurplus && desired > 1,
+      // Sleep is due only once the last request has left the window, which is later than the shrink before it.
+      sleep: hasSurplus && needed === 0,
     }
     // Note a running restore, which excuses a late snapshot.
     if (due['a scheduled copy'] && (await this.#isRestoring())) ledger.restoredUntilMs = time.nowMs
@@ -84,7 +88,7 @@ export class DueChecker {
   /** The hosts that the work depended on. An outage of one of them excuses the delay. */
   #hostsFor(work: DueWork, sinceMs: number): readonly string[] {
     // The autoscaler decides without any particular host.
-    if (work === 'growth' || work === 'a shrink') return []
+    if (work === 'growth' || work === 'a shrink' || work === 'sleep') return []
     const ofTransfers = work === 'a scheduled copy' ? this.#sim.records.hostsOf(names.volume, sinceMs) : []
     return [...this.#sim.hostsOf(undefined, sinceMs), ...ofTransfers]
   }
