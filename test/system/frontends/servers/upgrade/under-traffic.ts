@@ -1,7 +1,7 @@
 /**
  * Sets up three systemd servers with `skein server add` of an earlier release, and upgrades them to this build under traffic.
- * `visitor` sends HTTP requests, and the "ledger" stack keeps inserting rows into PostgreSQL. `skein` runs on the operator's
- * machine (the "laptop"), and `servers.on(n, script)` runs as root on server hN.
+ * `visitor` sends HTTP requests, the "ledger" stack keeps inserting rows into PostgreSQL, and the "ring" stack makes calls on a
+ * routed network. `skein` runs on the operator's machine (the "laptop"), and `servers.on(n, script)` runs as root on server hN.
  */
 import { realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,6 +15,7 @@ import { eventually } from '../../../../support/engine.js'
 import { install } from '../../../../support/installation.js'
 import { bootServers, serversBlocker } from '../../../../support/servers.js'
 import { auditLedger, ledgerDeployOf, startLedger } from './ledger.js'
+import { auditRing, deployRing, hasRoutedNetworks, startRing } from './ring.js'
 import { deploy, deployShop, visitor } from './site.js'
 
 export function testUpgradeUnderTraffic(earlier: EarlierRelease): void {
@@ -34,14 +35,16 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   const versions = () => onAll('basename "$(readlink /opt/skein/current)" | cut -d- -f1')
 
   const deployLedger = ledgerDeployOf(earlier)
+  const isRouted = hasRoutedNetworks(earlier)
   const onLaptop = join(servers.home, 'skein')
   const modules = realpathSync(join(onLaptop, 'node_modules'))
   rmSync(onLaptop, { recursive: true })
   unpack(releaseArchive(earlier), onLaptop)
   symlinkSync(modules, join(onLaptop, 'node_modules'))
-  await skein(`server add admin@h1 admin@h2 admin@h3 --yes --ssh-config ${servers.sshConfig}`)
+  await skein(`server add admin@h1 admin@h2 admin@h3 --yes${isRouted ? ' --routed' : ''} --ssh-config ${servers.sshConfig}`)
   await servers.on(1, deploy)
   await startLedger(servers, deployLedger)
+  if (isRouted) await startRing(servers)
   await servers.on(3, 'cp -a "$(realpath /opt/skein/current)" /opt/earlier')
   t.same(await versions(), Array(3).fill(earlier))
   await eventually('the route works', () => onAll('curl -fsH Host:shop.test 127.0.0.1').catch(() => undefined))
@@ -60,6 +63,7 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
 
   await servers.on(1, `cd shop; ${deployShop}`)
   await servers.on(1, deployLedger)
+  if (isRouted) await servers.on(1, deployRing)
   t.same(await containers(), before, 'neither the upgrade nor a deploy of the same files has replaced a container')
 
   const downgrade = 'setpriv --reuid skein --regid skein --clear-groups node /opt/earlier/dist/npm/cli.js up --dir /var/lib/skein'
@@ -70,6 +74,10 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   const ledger = await auditLedger(servers)
   t.same(ledger.failed, [], `no insert has failed, and ${ledger.confirmed} were confirmed`)
   t.equal(ledger.stored, ledger.confirmed)
+  if (isRouted) {
+    const ring = await auditRing(servers)
+    t.same(ring.failed, [], `no call on the routed network has failed, and ${ring.succeeded} succeeded`)
+  }
   visits.stdin.end()
   const { served, failed } = JSON.parse(await text(visits.stdout))
   t.same(failed, [], `no request has failed, and ${served} were served`)
