@@ -1,9 +1,9 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
 // Importing fifty files instead of hundreds halves the cost of a start.
-import { chmodSync, copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { bundleCommonJs } from './commonjs.mjs'
-import { bundled, bundleModules, required } from './es-modules.mjs'
+import { bundleModules, required } from './es-modules.mjs'
 import { chunkFileName, fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
 import { publicTypes } from './public-types.mjs'
@@ -15,24 +15,28 @@ const programs = {
   'skein-thread': 'lib/peer/thread/skein-thread.ts',
 }
 
+/** These programs are one file each. */
+const standalone = [
+  // Every node runs it. It needs a sixth of the code in the chunks that it would share with the peer.
+  'lib/runtime/ingress/skein-proxy.ts',
+  // It starts beside the demo's first peer, and needs one function of the demo.
+  'lib/frontends/cli/demo/janitor.ts',
+  // It runs in a container that sees no package.
+  'lib/runtime/files/mirror/skein-mover.ts',
+  // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.
+  'lib/lab/grader/skein-grader.ts',
+]
+
 /** Needs the declarations that tsc wrote to dist/lib/. */
 export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
   const entries = publishedEntries(root)
   const inputs = { ...entries, ...programs }
-  await bundleModules(root, inputs, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
+  const files = await bundleModules(root, inputs, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
   chmodSync(join(out, 'cli.js'), 0o755)
-  // Every node runs it. It needs a sixth of the code in the chunks that it would share with the peer.
-  await bundleModules(root, 'lib/runtime/ingress/skein-proxy.ts', { dir: out, codeSplitting: false })
-  // It starts beside the demo's first peer, and needs one function of the demo.
-  await bundleModules(root, 'lib/frontends/cli/demo/janitor.ts', { dir: out, codeSplitting: false })
-  // It runs in a container that sees no package.
-  await bundleModules(root, 'lib/runtime/files/mirror/skein-mover.ts', { dir: out, codeSplitting: false })
-  // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.
-  await bundleModules(root, 'lib/lab/grader/skein-grader.ts', { dir: out, codeSplitting: false })
-  for (const [name, { licence }] of Object.entries(bundled))
-    copyFileSync(join(root, 'node_modules', name, licence), join(out, `${name}.${licence}`))
+  for (const file of standalone) files.push(...(await bundleModules(root, file, { dir: out, codeSplitting: false })))
+  copyLicences(files, out)
   for (const [name, exported] of Object.entries(required))
     writeFileSync(
       join(out, `${name}.js`),
@@ -52,6 +56,17 @@ export async function bundle(root) {
   // An ES module may import CommonJS types, but under `node16` not the reverse. Two sets would make each class two types.
   for (const module of modules) writeFileSync(join(types, `${module}.d.mts`), `export * from './${basename(module)}.js'\n`)
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
+}
+
+/** Copies the licence of each package that one of the bundled `files` belongs to. */
+function copyLicences(files, out) {
+  for (const dir of new Set(files.flatMap((file) => /^[^\0]*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(file) ?? []))) {
+    const { name, version, license, author } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
+    const target = join(out, `${name.replace('@', '').replace('/', '-')}.LICENSE`)
+    const file = readdirSync(dir).find((each) => /^licen[cs]e/i.test(each))
+    if (file !== undefined) copyFileSync(join(dir, file), target)
+    else writeFileSync(target, `${name} ${version}, by ${author?.name ?? author}, is published under the ${license} licence.\n`)
+  }
 }
 
 /** The source of each entry that users can import, by the name of its bundle. */

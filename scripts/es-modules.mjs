@@ -1,6 +1,7 @@
 // Bundles TypeScript sources as ES modules for Node, with Rolldown.
-import { isAbsolute, join } from 'node:path'
+import { isAbsolute, join, relative } from 'node:path'
 import { build } from 'rolldown'
+import { esmExternalRequirePlugin } from 'rolldown/plugins'
 import { parseSync, Visitor } from 'rolldown/utils'
 
 /**
@@ -14,18 +15,30 @@ export const required = {
   picocolors: 'export default',
 }
 
-/** Packages that install 5.5 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
-export const bundled = {
-  aws4fetch: { module: 'dist/aws4fetch.esm.mjs', licence: 'LICENSE' },
-  croner: { module: 'dist/croner.js', licence: 'LICENSE' },
-  msgpackr: { module: 'index.js', licence: 'LICENSE' },
-  valibot: { module: 'dist/index.mjs', licence: 'LICENSE.md' },
-  yaml: { module: 'browser/index.js', licence: 'LICENSE' },
+/**
+ * Packages of which skein uses a small part. They are bundled with what they import. `module` replaces a package's entry point.
+ * No public type may refer to them: a schema needs `@internal`.
+ */
+const bundled = {
+  aws4fetch: { module: 'dist/aws4fetch.esm.mjs' },
+  croner: { module: 'dist/croner.js' },
+  msgpackr: { module: 'index.js' },
+  undici: {},
+  valibot: { module: 'dist/index.mjs' },
+  yaml: { module: 'browser/index.js' },
+  'get-east-asian-width': {},
+  'ipaddr.js': {},
+  'fast-xml-parser': {},
+  '@noble/curves': {},
+  '@exodus/bytes': {},
 }
 
-/** `output` has Rolldown's output options. */
+/** undici loads this file, and with it most of `fetch`, only for a FormData body. The proxy sends only bytes. */
+const unusedFile = /[\\/]undici[\\/]lib[\\/]web[\\/]fetch[\\/]body\.js$/
+
+/** `output` has Rolldown's output options. Resolves with the paths of the bundled files. */
 export async function bundleModules(root, input, output) {
-  await build({
+  const built = await build({
     cwd: root,
     input,
     platform: 'node',
@@ -36,21 +49,24 @@ export async function bundleModules(root, input, output) {
     optimization: { inlineConst: false },
     preserveEntrySignatures: 'allow-extension',
     checks: { pluginTimings: false, ineffectiveDynamicImport: false },
-    plugins: [packages(root), imports(root)],
+    // A bundled `require` of Node's modules would need `import.meta.url`, which an app's CommonJS bundle lacks.
+    plugins: [esmExternalRequirePlugin({ external: [/^node:/] }), packages(root), imports(root)],
     // V8 keeps a file with one wide character at two bytes for each.
     // Comments would be a twelfth of the package, and the declarations have them already.
     output: { format: 'esm', sourcemap: true, comments: false, charset: 'ascii', hashCharacters: 'base36', ...output },
   })
+  return built.output.flatMap(({ moduleIds = [] }) => moduleIds)
 }
 
 function packages(root) {
   function handler(path, importer) {
-    if (importer === undefined || isAbsolute(path)) return null
-    const [name] = path.split('/')
-    if (name in bundled) return join(root, 'node_modules', name, bundled[name].module)
+    if (importer === undefined || isAbsolute(path) || relative(root, importer).includes('node_modules')) return null
+    const [name] = /^(?:@[^/]+\/)?[^/]+/.exec(path)
+    if (name in bundled) return bundled[name].module ? join(root, 'node_modules', name, bundled[name].module) : null
     return { id: path in required ? `#${path}` : path, external: true }
   }
-  return { name: 'packages', resolveId: { filter: { id: /^[\w@]/ }, handler } }
+  const load = { filter: { id: unusedFile }, handler: () => 'module.exports = {}' }
+  return { name: 'packages', resolveId: { filter: { id: /^[\w@]/ }, handler }, load }
 }
 
 /**

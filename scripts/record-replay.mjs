@@ -14,6 +14,7 @@ const scopes = {
   '0.7.0': { levels: [7], taskLevels: [7], writers: ['0.7.0'] },
   '0.8.0': { levels: [8], taskLevels: [8], writers: ['0.8.0'] },
   '0.9.0': { levels: [9], taskLevels: [9], writers: ['0.9.0'] },
+  '0.10.0': { levels: [10], taskLevels: [10], writers: ['0.10.0'] },
 }
 
 const root = join(import.meta.dirname, '..')
@@ -93,6 +94,7 @@ await record(releaseLevel, 'every operation in reverse order', operations.toReve
 if (releaseLevel >= 7) await recordAdditionsOfLevel7(releaseLevel)
 if (releaseLevel >= 8) await recordAdditionsOfLevel8(releaseLevel)
 if (releaseLevel >= 9) await recordAdditionsOfLevel9(releaseLevel)
+if (releaseLevel >= 10) await recordAdditionsOfLevel10(releaseLevel)
 
 const directories = {}
 for (const name of [...scope.levels.map((n) => `format-${n}`), ...scope.writers.map((each) => `written-by-${each}.tgz`)]) {
@@ -280,6 +282,57 @@ async function recordAdditionsOfLevel9(level) {
     { op: 'network.remove', id: network },
     report(b),
   ])
+}
+
+async function recordAdditionsOfLevel10(level) {
+  const running = [...placed, observe('running', '')]
+  const expect = (ifVersion) => ({ op: 'service.expect', id, ifVersion })
+  const restart = { op: 'service.restart', id, tasks: 'all' }
+  await record(level, 'a service is restarted twice', [...running, { ...expect(1), mayFail: true }, expect(2), restart, restart])
+  const step = { specVersion: 2, phase: 'updating', done: 0, total: 1, failed: [], reason: 'waits', awaitsMember: true }
+  await record(level, 'an update waits for a member', [...running, update, { op: 'rollout.step', id, step }])
+
+  const { parseTaskText } = await load('lib/model/legacy-text/tasks.js')
+  const reason = { ...parseTaskText('exited with 1'), workingDir: '/srv' }
+  const failed = { op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: 'exited with 1', reason }] }
+  for (const at of [level - 1, level]) await record(at, 'a failed process names its working directory', [...running, failed])
+
+  const lease = 'n.2'
+  const open = { op: 'lease.open', wallMs: 5, nonce: 'n', node: a, epoch: 1, address: '', ttlMs: 60_000 }
+  const states = ['registered', 'running', 'releasing'].map((state) => ({ op: 'lease.lastWork', lease, state }))
+  await record(level, "an app's last work", [open, ...states])
+  const exchange = (turn, take, ends) => ({ op: 'queue.exchange', queue: 'mail', lease, turn, take, ends })
+  await record(level, 'a job is postponed', [
+    open,
+    { op: 'queue.add', queue: 'mail', jobs: [['a', Uint8Array.of(1), 0, 0, '', [2, 5, 9, 0]]] },
+    exchange('1', 1, []),
+    exchange('2', 1, [{ id: 'a', turn: '1', outcome: 'released', delayMs: 500 }]),
+    exchange('3', 1, []),
+  ])
+
+  const network = 'network00001'
+  await record(level, 'the MTU of a routed network changes', [
+    { op: 'network.create', id: network, name: 'back', labels: {}, routedSubnet: '10.64.0.0/20' },
+    { op: 'routed.mtu', id: network, mtu: 1_300 },
+    { op: 'routed.mtu', id: 'network00002', mtu: 1_300 },
+  ])
+
+  const { checksumOf, checksumOfOutput } = await load('lib/model/data/known-backups.js')
+  const remember = (atMs, saved = []) => ({ op: 'backups.remember', backup: { run: `run${atMs}`, target: 't', atMs, saved } })
+  await record(level, "a command's last output outlives later backups", [
+    { op: 'volume.bind', name: 'data', node: a, hasData: true },
+    remember(1, [checksumOfOutput({ binding: 'data' })]),
+    ...Array.from({ length: 31 }, (_, at) => remember(at + 2, [checksumOf({ binding: 'data' })])),
+  ])
+
+  const partial = { selection: ['web'], isSound: false, awaitsOthers: true }
+  const replaced = { outcome: 'succeeded', reason: '' }
+  const begin = { op: 'release.begin', stack: 'shop', id: 'r', by: 'admin', since: 1, scaled: [], replaced }
+  await record(level, 'a release with a message awaits other services', [{ ...begin, message: 'abc', partial }])
+
+  // A leader raises each older cluster to this level in one step.
+  const rise = { op: 'cluster.level', level, expect: 3, fencesFromMs: 1_700_000_000_000 }
+  for (let from = 1; from < level; from++) await record(from, `the level rises to ${level}`, [...running, rise, update])
 }
 
 /** Each step is one entry, a second after the previous one. It must succeed unless it has `mayFail`. */

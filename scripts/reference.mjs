@@ -1,5 +1,5 @@
 // Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md, errors.md and data-fates.md.
-// It also writes the tables of cli.md, metrics.md and compose-keys.md, and that of feature levels in older-releases.md.
+// It also writes the tables of cli.md, metrics.md and compose-keys.md.
 // --check: writes nothing, and fails if a page is stale. Both ways fail on a gap in the doc comments or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
@@ -16,7 +16,6 @@ import { gapsOfCalls, missingDescriptions } from './reference/gaps.mjs'
 import { metricsPage } from './reference/metrics-page.mjs'
 import { openProgram, root } from './reference/program.mjs'
 import { specPage } from './reference/spec-page.mjs'
-import { olderReleasesPage } from './reference/upgrade-page.mjs'
 
 const dir = join(root, 'docs', 'reference')
 const program = openProgram()
@@ -37,7 +36,6 @@ const pages = new Map([
   ['errors.md', errorsPage(items, complain)],
   ['data-fates.md', fatesPage(complain)],
   ['compose-keys.md', composeKeysPage(complain)],
-  ['older-releases.md', olderReleasesPage(complain)],
 ])
 
 const present = existsSync(join(dir, 'api')) ? readdirSync(join(dir, 'api')).map((name) => `api/${name}`) : []

@@ -51,7 +51,7 @@ async function carryOut(order: IdleOrder): Promise<unknown> {
     mode: { replicas },
     task: { driver: 'inline', command: ['idle'] },
   })
-  for await (const { phase } of first.services.converge('idle', { timeoutMs: 60_000 })) if (phase === 'converged') break
+  for await (const { phase } of first.services.converge('idle', { deadlineMs: 60_000 })) if (phase === 'converged') break
   return replicas
 }
 

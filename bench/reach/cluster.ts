@@ -44,7 +44,7 @@ export async function withCluster<T>(use: (peers: readonly [Peer, Peer, Peer]) =
 }
 
 export async function converged(peer: Peer, service: string): Promise<void> {
-  for await (const _ of peer.services.converge(service, { monitorMs: 0, timeoutMs: 120_000 }));
+  for await (const _ of peer.services.converge(service, { monitorMs: 0, deadlineMs: 120_000 }));
 }
 
 /** One request on a connection of its own. Resolves with the process id of the server. */

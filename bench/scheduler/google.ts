@@ -5,7 +5,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { releaseLevel } from '../../lib/base/version.js'
 import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
 import { planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
@@ -38,7 +37,7 @@ function rowsOf(file: string): readonly (readonly number[])[] {
 }
 
 export function place(scale: number) {
-  const cluster = new BenchCluster({ level: releaseLevel })
+  const cluster = new BenchCluster()
   const { tables } = cluster
   let capacity = 0
   for (const [at, [, cpu = 0, memory = 0]] of rowsOf('machines-t0.csv').entries()) {

@@ -1,6 +1,5 @@
 /** Plans, places and applies the tasks of one service with the tables alone, at the sizes of SwarmKit's scheduler benchmarks. */
 import assert from 'node:assert/strict'
-import { releaseLevel } from '../../lib/base/version.js'
 import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
 import { planEnforcement, planReaping, planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
@@ -22,7 +21,7 @@ export function measureTables(runs: number): readonly Row[] {
 }
 
 function passMs({ nodes, replicas, constraints }: (typeof sizes)[number]): number {
-  const cluster = new BenchCluster({ level: releaseLevel })
+  const cluster = new BenchCluster()
   for (let index = 0; index < nodes; index++) cluster.node(`n${index}x`, { labels: { zone: `z${index % 3}` } })
   const fromMs = performance.now()
   const id = cluster.service('web', { replicas, placement: { constraints } })

@@ -1,7 +1,7 @@
 FROM node:22-alpine
 WORKDIR /app
-COPY skein-0.10.0.tgz ./
-RUN npm install --no-audit --no-fund ./skein-0.10.0.tgz
+COPY skein-0.11.0.tgz ./
+RUN npm install --no-audit --no-fund ./skein-0.11.0.tgz
 COPY counter.mjs ./
 # A number, because Kubernetes cannot tell that a name is not root.
 USER 1000

@@ -10,10 +10,10 @@ import { WebSocketServer } from 'ws'
 import { documentBytesMax, openDocument } from './document.mjs'
 import { createOwners } from './owners.mjs'
 
-const { FIRST_DEPLOY, SKEIN_JOIN: join, SKEIN_LISTEN: listen, SKEIN_DIR: dir, HOST = '127.0.0.1', PORT = '8080' } = process.env
+const { SKEIN_JOIN: join, SKEIN_LISTEN: listen, SKEIN_DIR: dir, HOST = '127.0.0.1', PORT = '8080' } = process.env
 if (!join) throw new Error('Set SKEIN_JOIN, as README.md shows')
 const [page, script] = await Promise.all(['index.html', 'dist/editor.js'].map((file) => readFile(new URL(file, import.meta.url))))
-const peer = await createPeer({ join, listen, dir, expect: FIRST_DEPLOY === '1' ? 3 : undefined })
+const peer = await createPeer({ join, listen, dir, expect: 3 })
 const owners = createOwners(peer, {
   prefix: 'owners/',
   address: `http://${HOST}:${PORT}`,

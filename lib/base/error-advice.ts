@@ -46,6 +46,7 @@ export const reasonsByCode: { readonly [Code in CodeWithReason]: Reasons<Code> }
     'node-not-removed': ['no', 'The peer has stopped, but its node may still be listed. Remove the node.'],
     'no-rollout': ['no', 'The service has no rollout or canary to act on.'],
     'no-rollback': ['no', 'There is no earlier version that can be restored, or it was restored already.'],
+    'access-rules': ['no', 'The deploy would undo an access rule that is in no stack file. Add it, or set `revertAccessRules`.'],
     'build-failed': ['no', 'The image build failed. See its output.'],
     'engine-failed': ['no', 'No container engine is available, or it reported an error.'],
     'image-unavailable': ['no', 'The image cannot be found or read.'],

@@ -107,8 +107,8 @@ export interface ErrorDetail {
     readonly path: string
     readonly problems: readonly { readonly path: string; readonly why: string }[]
   }
-  /** The node was removed from the cluster and may not come back under its id. */
-  ERR_SKEIN_REMOVED: { readonly node: string }
+  /** The node was removed from the cluster and may not come back under its id. `forgotten`: it had stayed away for a day. */
+  ERR_SKEIN_REMOVED: { readonly node: string; readonly forgotten?: true }
   /** Bytes from a peer or a disk do not decode; `path` says where. */
   ERR_SKEIN_BAD_MESSAGE: { readonly path: string }
   /** A message, value or entry exceeds its size limit. */
@@ -182,6 +182,7 @@ export type PreconditionReason =
   | 'node-not-removed'
   | 'no-rollout'
   | 'no-rollback'
+  | 'access-rules'
   | 'build-failed'
   | 'engine-failed'
   | 'image-unavailable'

@@ -16,3 +16,8 @@ export function parseHostPort(text: string): HostPort | undefined {
 export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
+
+/** True for a `host:port` that leads to the host on which it is dialled. */
+export function isLoopbackAddress(hostPort: string): boolean {
+  return /^(?:(?:::ffff:)?127\.[\d.]+|::1|localhost)$/i.test(parseHostPort(hostPort)?.host ?? '')
+}

@@ -21,6 +21,8 @@ export interface ClusterRecord {
    * expire.
    */
   readonly formerNodes: readonly FormerNode[]
+  /** The latest of `removedNodes` that were only forgotten after a day away. Their peers join again as new nodes. */
+  readonly forgottenNodes?: readonly string[]
   /** The feature level. Absent means 1. See `model/level`. */
   readonly level?: number | undefined
   /**
@@ -28,11 +30,11 @@ export interface ClusterRecord {
    * the option use this.
    */
   readonly expect?: number
-  /** The leader's memory for the cache, if an operator has set it. From level 8 on. */
+  /** The leader's memory for the cache, if an operator has set it. */
   readonly cacheBytes?: number
-  /** The range from which routed networks get their subnets, if an operator has set it. From level 9 on. */
+  /** The range from which routed networks get their subnets, if an operator has set it. */
   readonly routedPool?: string
-  /** The wall times at which an admin last rotated each join token. From level 9 on. */
+  /** The wall times at which an admin last rotated each join token. */
   readonly managerTokenAtMs?: number
   readonly workerTokenAtMs?: number
   /** The ids of the clusters from whose backups this one was restored, newest first. The Docker engines still have their images. */

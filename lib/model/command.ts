@@ -13,20 +13,20 @@ export interface CommandHead {
   readonly requestId: string
   /**
    * Hashes that detect the reuse of a request id for a different request, which is rejected. The first covers the request's
-   * method and target. Any others cover other names of that target, which a retry may use. Needs level 7.
+   * method and target. Any others cover other names of that target, which a retry may use.
    */
   readonly fingerprints?: readonly number[] | undefined
   /** The leader's time when it proposed the command (see `protocol/store/leader-time`). Apply reads no local clock. */
   readonly atMs: number
-  /** The leader's wall clock, in commands that check certificate expiry. Needs level 3. Default: `atMs`. */
+  /** The leader's wall clock, in commands that check certificate expiry. Default: `atMs`. */
   readonly wallMs?: number | undefined
   /**
    * The requester: 'client', 'leader', or the id of a node acting for itself. A node cannot undo an operator's pause or drain.
    */
   readonly by: string
-  /** The requester as events name it: a node id, or a client's role and host. Needs level 3. */
+  /** The requester as events name it: a node id, or a client's role and host. */
   readonly who?: string | undefined
-  /** Added to the audit trail if the command succeeds, so that no change is stored without its entry. Needs level 5. */
+  /** Added to the audit trail if the command succeeds, so that no change is stored without its entry. */
   readonly audit?: AuditFacts | undefined
 }
 

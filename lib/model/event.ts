@@ -44,7 +44,7 @@ export interface StoredEvent extends EventFacts {
   /** Counts the cluster's events from 1. */
   readonly id: number
   readonly atMs: number
-  /** The wall clock, if `atMs` was ahead of it. Needs level 8. */
+  /** The wall clock, if `atMs` was ahead of it. */
   readonly wallMs?: number
   /** The requester. Empty if the cluster acted by itself. */
   readonly by: string

@@ -5,14 +5,14 @@
  */
 
 import { SkeinError } from '../base/errors.js'
-import { releaseLevel, releaseVersion } from '../base/version.js'
-import { type Capability, supports } from './capabilities.js'
+import { minimumLevel, releaseLevel, releaseVersion } from '../base/version.js'
 import type { ClusterRecord } from './cluster.js'
 import type { Node, Software } from './nodes/node.js'
+import { isRetiredManager } from './nodes/voting.js'
 
 export const ownSoftware: Software = { version: releaseVersion, level: releaseLevel }
 
-/** Assumed for peers that report no software, which release 0.1.0 does not. */
+/** Assumed for a record without `software`, which release 0.1.0 has stored. */
 const firstSoftware: Software = { version: '0.1.0', level: 1 }
 
 /**
@@ -20,6 +20,11 @@ const firstSoftware: Software = { version: '0.1.0', level: 1 }
  * A label is used because managers of every release replicate labels.
  */
 export const holdLabel = 'skein.hold-level'
+
+/** The highest level that the node's label allows: Infinity without a label, and NaN if it is not a number. */
+export function heldLevelOf({ labels }: Pick<Node, 'labels'>): number {
+  return Number(labels[holdLabel] ?? Number.POSITIVE_INFINITY)
+}
 
 export function softwareOf({ description }: Pick<Node, 'description'>): Software | undefined {
   return description === undefined ? undefined : (description.software ?? firstSoftware)
@@ -30,14 +35,9 @@ export function nodeLevelOf(node: Pick<Node, 'description'>): number {
   return softwareOf(node)?.level ?? 1
 }
 
-/** True if the node's release is known to have the capability. False for a node that has not registered yet. */
-export function nodeSupports(node: Pick<Node, 'description'>, capability: Capability): boolean {
-  return supports(softwareOf(node), capability)
-}
-
-/** True if the node's release is known to lack the capability. False for a node that has not registered yet. */
-export function nodeLacks(node: Pick<Node, 'description'>, capability: Capability): boolean {
-  return node.description !== undefined && !nodeSupports(node, capability)
+/** True if the node last ran a release below the minimum. It cannot connect until it is upgraded. */
+export function isBelowMinimum(node: Pick<Node, 'description'> | undefined): boolean {
+  return node?.description !== undefined && nodeLevelOf(node) < minimumLevel
 }
 
 /** The record has no `level` field until the level first rises. */
@@ -46,7 +46,11 @@ export function levelOf(cluster: Pick<ClusterRecord, 'level'> | undefined): numb
 }
 
 /** The fields of a node's record that decide the level. */
-type Candidate = Pick<Node, 'name' | 'role' | 'labels' | 'description'> & Partial<Pick<Node, 'becoming'>>
+type Candidate = Pick<Node, 'name' | 'role' | 'labels' | 'description'> &
+  Partial<Pick<Node, 'becoming' | 'state' | 'raftId'>> & {
+    /** The role in Raft, as the API presents it. */
+    readonly raft?: string | undefined
+  }
 
 export type LevelCheck =
   /** All managers understand `level`, which is higher than the cluster's. */
@@ -64,19 +68,28 @@ export interface LevelObstacle {
   readonly version: string | undefined
 }
 
-/** Decides whether the level may rise. Nodes being promoted count too, because they may become managers at any moment. */
-export function findLevel(cluster: Pick<ClusterRecord, 'level'> | undefined, nodes: Iterable<Candidate>): LevelCheck {
+/**
+ * Decides whether the level may rise. Nodes being promoted count too, because they may become managers at any moment. Of a manager
+ * that is down and has no vote, only a hold counts.
+ * @param voters Their Raft ids, if the nodes are stored records.
+ */
+export function findLevel(
+  cluster: Pick<ClusterRecord, 'level'> | undefined,
+  nodes: Iterable<Candidate>,
+  voters: readonly number[] = [],
+): LevelCheck {
   const now = levelOf(cluster)
   let highest = releaseLevel
   const because: LevelObstacle[] = []
   for (const node of nodes) {
     if (node.role !== 'manager' && node.becoming !== 'manager') continue
-    const software = softwareOf(node)
-    const held = Number(node.labels[holdLabel] ?? Number.POSITIVE_INFINITY)
-    const understood = nodeLevelOf(node)
+    const isRetired = isRetiredManager(node, voters) || (node.state === 'down' && node.raft === 'learner')
+    const software = isRetired ? ownSoftware : softwareOf(node)
+    const held = heldLevelOf(node)
+    const understood = isRetired ? releaseLevel : nodeLevelOf(node)
     highest = Math.min(highest, understood, Number.isNaN(held) ? now : held)
     const why = software === undefined ? 'unknown' : understood <= now ? 'older' : held <= now ? 'held' : undefined
-    if (why !== undefined && now < releaseLevel) because.push({ name: node.name, why, version: software?.version })
+    if (why !== undefined && now < releaseLevel) because.push({ name: node.name, why, version: softwareOf(node)?.version })
   }
   return highest > now ? { type: 'rise', level: highest } : { type: 'stay', level: now, because }
 }

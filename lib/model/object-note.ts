@@ -1,9 +1,5 @@
-/**
- * A note is text that a client stores with a service, secret, config or network. skein never interprets it. Notes need feature
- * level 5.
- */
+/** A note is text that a client stores with a service, secret, config or network. skein never interprets it. */
 
-import { levelFor } from './capabilities.js'
 import { checkSchema, text } from './validate.js'
 
 /** A service stores up to seven copies of its spec, and each of them has a note. */
@@ -20,9 +16,4 @@ const headNoteSchema = noteSchemaOf(headNoteCharsMax)
 /** The note of a new secret, config or network, ready to be spread. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkedNote(note: string | undefined): { readonly note: string } | undefined {
   return note === undefined ? undefined : { note: checkSchema(headNoteSchema, note, 'note') }
-}
-
-/** The feature level that the object requires because of its note, or undefined if it has none. */
-export function needOfNote({ name, note }: { readonly name: string; readonly note?: string }) {
-  return note === undefined ? undefined : { what: `note of ${name}`, level: levelFor('objectNotes') }
 }

@@ -1,4 +1,4 @@
-/** Reports options that do not do what the caller meant, in calls that earlier releases accepted. The calls proceed. */
+/** Reports options that do not do what the caller meant. The calls proceed. */
 
 import { inspect, types } from 'node:util'
 import type { Logger } from '../base/logger.js'

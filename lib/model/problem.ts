@@ -1,7 +1,4 @@
-/**
- * The replicated records for problems, which are skein's built-in alerts, and for the webhook that receives them. They need
- * feature level 5.
- */
+/** The replicated records for problems, which are skein's built-in alerts, and for the webhook that receives them. */
 
 import type { InNamespace } from './tenants/namespace.js'
 import { allNamespaces } from './tenants/namespace.js'

@@ -11,7 +11,7 @@ const pathLengthMax = 512
 
 /**
  * Copies plain data and drops undefined properties, so that the value is the same after encoding and decoding.
- * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for functions, class instances, numbers that are not finite, and cycles (nesting over 32)
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for functions, built-in objects such as a Map, numbers that are not finite, and cycles (nesting over 32)
  */
 export function plainData(value: unknown, path: string, depth = 0): unknown {
   if (depth > depthMax)
@@ -23,9 +23,9 @@ export function plainData(value: unknown, path: string, depth = 0): unknown {
   }
   if (value instanceof Uint8Array) return value
   if (Array.isArray(value)) return value.map((item, index) => plainData(item, pathTo(path, index), depth + 1))
-  if (!isPlainObject(value)) throw invalidSpecError(path, `expected plain data, got ${show(value)}`, undefined)
+  if (!hasFields(value)) throw invalidSpecError(path, `expected plain data, got ${show(value)}`, undefined)
   // A frozen map comes from the store and cannot change, so it needs no copy.
-  if (isTextMap(value)) return Object.isFrozen(value) ? value : { ...value }
+  if (isTextMap(value)) return Object.isFrozen(value) && isPlainObject(value) ? value : { ...value }
   const copy: Record<string, unknown> = {}
   for (const [key, item] of Object.entries(value)) {
     // Assigning it would set the prototype instead of a key.
@@ -33,6 +33,11 @@ export function plainData(value: unknown, path: string, depth = 0): unknown {
     if (item !== undefined) copy[key] = plainData(item, pathTo(path, key), depth + 1)
   }
   return copy
+}
+
+/** True for a plain object, and for an instance that is sent as its own fields, such as Node's environment. */
+function hasFields(value: unknown): value is Record<string, unknown> {
+  return isPlainObject(value) || Object.prototype.toString.call(value) === '[object Object]'
 }
 
 /** Detects maps of strings, such as variables and labels. They can be very large and get a fast path. */
@@ -205,7 +210,8 @@ function show(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length > 80 ? `${value.slice(0, 77)}...` : value)
   if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : `a list of ${value.length}`
   if (typeof value === 'object' && value !== null) {
-    return value.constructor?.name === 'Object' ? 'an object' : `a ${value.constructor?.name ?? 'bare object'}`
+    const name = value.constructor?.name ?? 'bare object'
+    return name === 'Object' || name === '' ? 'an object' : `a ${name}`
   }
   return typeof value === 'function' ? 'a function' : String(value)
 }

@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.js'
 import type { NodeRole } from '../model/nodes/node.js'
 import type { Status } from '../protocol/contract/status.js'
 import type { AppEvents } from './app-events.js'
+import { labelIn } from './membership/member-meta.js'
 import type { PeerMembership } from './membership/peer-membership.js'
 import type { PeerEvents } from './types.js'
 
@@ -15,11 +16,13 @@ interface SourceDeps {
   readonly clock: Clock
   readonly members: Pick<PeerMembership, 'members' | 'view' | 'observe'>
   role(): NodeRole
+  /** The name in a manager's tables. Undefined on a worker. */
+  storedName(node: string): string | undefined
   /** Asks a manager. */
-  clusterStatus(): Promise<Pick<Status, 'leader' | 'term'>>
+  clusterStatus(): Promise<Pick<Status, 'leader' | 'leaderName' | 'term'>>
 }
 
-type MemberState = PeerEvents['member'][0]['state']
+type MemberEvent = PeerEvents['member'][0]
 
 /** A stall is measured from the next sample that was due, so it may be this much longer than reported. */
 const sampleMs = 100
@@ -30,8 +33,8 @@ const memberStates = { alive: 'alive', suspect: 'suspect', degraded: 'suspect', 
 
 export class EventSources {
   readonly #deps: SourceDeps
-  /** The last state of each member that is alive or suspect. */
-  readonly #present = new Map<string, MemberState>()
+  /** The last event of each member that is alive or suspect. */
+  readonly #present = new Map<string, MemberEvent>()
   #role: NodeRole
   #leaderTerm = 0
   #unobserve: (() => void) | undefined
@@ -51,6 +54,7 @@ export class EventSources {
   stop(): void {
     this.#unobserve?.()
     this.#unobserve = undefined
+    this.#deps.events.forgetLeader()
     this.listenersChanged()
   }
 
@@ -64,6 +68,11 @@ export class EventSources {
     this.#stopSampling = undefined
   }
 
+  /** A worker asks who leads only while the app listens. */
+  leaderListenerAdded(): void {
+    if (!this.#deps.events.knowsLeader) void this.sessionChanged()
+  }
+
   roleMayHaveChanged(): void {
     const [role, was] = [this.#deps.role(), this.#role]
     this.#role = role
@@ -73,11 +82,15 @@ export class EventSources {
   /** A worker takes no part in Raft, but opens a new session with each leader. Never rejects. */
   async sessionChanged(): Promise<void> {
     const { events, role, clusterStatus } = this.#deps
-    if (role() !== 'worker' || events.listenerCount('leader') === 0) return
+    if (role() !== 'worker') return
+    if (events.listenerCount('leader') === 0) {
+      this.#leaderTerm = 0
+      return events.forgetLeader()
+    }
     const status = await clusterStatus().catch(() => undefined) // a lost manager causes another session
     if (status?.leader === undefined || status.term <= this.#leaderTerm || this.#unobserve === undefined) return
     this.#leaderTerm = status.term
-    events.leaderChanged(status.leader, status.term)
+    events.leaderChanged({ leader: status.leader, name: status.leaderName ?? status.leader, term: status.term })
   }
 
   /** Call for nodes that were removed from the cluster. Membership drops them without an event. */
@@ -86,11 +99,18 @@ export class EventSources {
   }
 
   #readMember(node: string): void {
-    const state = memberStates[this.#deps.members.view(node)?.state ?? 'dead']
-    if (state === this.#present.get(node)) return
-    if (state === 'alive' || state === 'suspect') this.#present.set(node, state)
-    else if (!this.#present.delete(node)) return
-    this.#deps.events.notify('member', { node, state })
+    const { members, storedName, events } = this.#deps
+    const [member, was] = [members.view(node), this.#present.get(node)]
+    const state = memberStates[member?.state ?? 'dead']
+    const isPresent = state === 'alive' || state === 'suspect'
+    if (was === undefined && !isPresent) return
+    const name = storedName(node) ?? labelIn(member?.meta).name ?? was?.name
+    // The name arrives together with the address.
+    if (name === undefined && member?.address === undefined) return
+    const event = { node, name: name ?? node, state }
+    if (isPresent) this.#present.set(node, event)
+    else this.#present.delete(node)
+    if (state !== was?.state) events.notify('member', { ...event })
   }
 }
 

@@ -55,6 +55,7 @@ export interface ManagerPartDeps {
   /** The app's own replicated state machines. */
   readonly machines: OwnMachines
   self(): StoredIdentity
+  readonly isPromoted: boolean
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
   tookPart(): Promise<void>
   /** Receives the cluster's trusted roots and removed nodes whenever the cluster record changes. */
@@ -102,7 +103,7 @@ export class ManagerPart {
     const { options, dir, storage, pool, own, gossip, membership, clock, self, localLogs } = deps
     const { node, cluster, raftId, managers } = self()
     const { dataKey, certificate } = own
-    const { tickMs, electionTicks, votersWanted, expect, logger } = options
+    const { tickMs, electionTicks, votingRule, expect, logger } = options
     if (dataKey === undefined) {
       const message = `${options.dir}: keys.json holds no data key, and without it this manager's log and tables do not open; put back the keys.json that belongs to them, or remove the directory and join again as a new node`
       throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: keyFile })
@@ -126,7 +127,8 @@ export class ManagerPart {
       random: systemRandom,
       tickMs,
       electionTicks,
-      votersWanted,
+      votingRule,
+      isPromoted: deps.isPromoted,
       expect,
       logger,
       membership,

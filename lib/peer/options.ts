@@ -16,6 +16,7 @@ import { checkLabels, checkNodeName } from '../model/nodes/check-node.js'
 import { driverAbilities } from '../model/nodes/driver-abilities.js'
 import { declaredIds, type GenericIds } from '../model/nodes/generic.js'
 import type { Availability } from '../model/nodes/node.js'
+import { type VotingRule, votersMax } from '../model/nodes/voting.js'
 import { isAddressRange } from '../model/traffic/address-ranges.js'
 import type { AcmeOptions, HttpPorts } from '../model/traffic/http-route.js'
 import { integerInRange, mapOf } from '../model/validate.js'
@@ -40,12 +41,14 @@ export interface PeerOptions extends ThreadOptions {
   readonly join?: string | (() => Promise<string>) | undefined
   /**
    * The number of processes, 1 to 15, that bootstrap the cluster together. They may start in any order, and wait for each other.
-   * Needs `join` with a bootstrap token (`skein token new`). If the cluster exists, or with any other token, the peer joins.
+   * Needs `join` with a bootstrap token (`skein token new`). The peer only joins if the cluster exists, if that token is over a
+   * day old, or with any other token.
    */
   readonly expect?: number | undefined
   /**
    * host:port to listen on; port 0 takes a free one. Default 127.0.0.1:0; a restarted peer reuses its last port if it can.
-   * With `expect`, a join string that names this machine and others supplies the default.
+   * A new manager whose join string is not on loopback defaults to the address that routes there. With `expect`, it takes
+   * this machine's address and port from the join string, if that names it and others.
    * `none`: a worker that opens no port and makes only outbound connections, behind NAT or a firewall.
    */
   readonly listen?: string | undefined
@@ -85,10 +88,11 @@ export interface PeerOptions extends ThreadOptions {
   /** Applies only at the first join; operators change it later. Managers run tasks too unless drained. Default 'active'. */
   readonly availability?: Availability | undefined
   /**
-   * The number of voting managers, 1 to 15, that this peer maintains as leader. The other managers are standbys; one replaces
-   * a voter that is unresponsive for 30 election timeouts. Give every manager the same value. Default: every manager votes.
+   * How many managers vote; the others are standbys. With the default, `'auto'`, the votes follow the running managers, so that
+   * instances can come and go. On fixed hosts, give their number (1 to 15) or `'all'`: a stopped manager then keeps its vote, and
+   * any majority can start again. Give every manager the same value.
    */
-  readonly managers?: number | undefined
+  readonly managers?: number | 'auto' | 'all' | undefined
   /**
    * A list, or the URL or absolute path of a module whose default export is that list. `thread` needs the module.
    * Default: the process driver, and inline with no functions.
@@ -145,7 +149,7 @@ export interface ResolvedPeerOptions {
   readonly availability: Availability
   /** False if `availability` was not given. */
   readonly isAvailabilityExplicit: boolean
-  readonly votersWanted: number | undefined
+  readonly votingRule: VotingRule
   readonly drivers: readonly RuntimeDriver[]
   readonly machines: ReadonlyMap<string, AnyMachine | MachineMaker>
   readonly keepTasks: boolean
@@ -202,7 +206,9 @@ const schema = v.strictObject({
   labels: v.optional(mapOf(v.string(), v.string('expected a text'))),
   genericResources: v.optional(v.unknown()),
   availability: v.optional(v.picklist(['active', 'pause', 'drain'])),
-  managers: v.optional(integer(1, 15)),
+  managers: v.optional(
+    v.union([v.picklist(['auto', 'all']), integer(1, votersMax)], `expected 'auto', 'all' or a number from 1 to ${votersMax}`),
+  ),
   machines: v.optional(v.unknown()),
   thread: v.optional(v.unknown()),
   hangMs: v.optional(v.unknown()),
@@ -326,7 +332,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     genericResources: checkedAs('genericResources', options.genericResources ?? {}, declaredIds),
     availability: options.availability ?? 'active',
     isAvailabilityExplicit: options.availability !== undefined,
-    votersWanted: options.managers,
+    votingRule: options.managers ?? 'auto',
     drivers,
     machines: checkMachines(options.machines === undefined ? {} : options.machines),
     keepTasks: options.keepTasks === true && dir !== undefined,

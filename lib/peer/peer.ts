@@ -25,7 +25,7 @@ export async function startPeer(network: PeerNetwork, inputOptions: PeerOptions,
   try {
     await peer.start()
   } catch (error) {
-    await peer.abandon(error)
+    if ((await peer.abandon(error)) === 'join-anew') return await startPeer(network, options, remote)
     throw startFailure(peer.failure ?? error, options.signal)
   }
   return peer

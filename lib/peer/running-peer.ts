@@ -9,6 +9,7 @@ import { isSkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import { withCopiedResults } from '../control/client/boundary.js'
 import { callsOver } from '../control/client/calls.js'
+import { rejectHeldCluster } from '../control/client/connection/held-cluster.js'
 import { LinkCaller } from '../control/client/connection/link-caller.js'
 import { ManagerSelector, managersOf } from '../control/client/connection/manager-selector.js'
 import { nodesOver } from '../control/client/nodes.js'
@@ -28,6 +29,7 @@ import { ClusterAccessors } from './cluster-accessors.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { warnOfNodemon } from './directory/nodemon.js'
 import { rootRejectionReason } from './directory/owner.js'
+import { forgetNode } from './directory/state-dir.js'
 import { publicEndpoints } from './discovery/public-endpoints.js'
 import { EventSources } from './event-sources.js'
 import { applyRestartOptions } from './joining/restart-options.js'
@@ -220,6 +222,11 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       { name: 'restart options', start: () => this.#applyRestartOptions() },
       { name: 'join watch', start: () => startJoinWatch(state) },
       { name: 'vote', start: () => awaitVote(state) },
+      {
+        name: 'level check',
+        start: () =>
+          this.role === 'worker' ? rejectHeldCluster(this.#caller, state.thePool().links, state.stopping.signal) : undefined,
+      },
     ]
   }
 
@@ -286,7 +293,8 @@ export class RunningPeer extends ClusterAccessors implements Peer {
 
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
     warnIfUnknown('on', event, this.#state.options.logger)
-    this.#events.on(event, listener as never)
+    this.#events.listen(event, listener)
+    if (event === 'leader') this.#state.eventSources?.leaderListenerAdded()
     this.#state.eventSources?.listenersChanged()
     return this
   }
@@ -351,6 +359,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       clock,
       members,
       role: () => this.role,
+      storedName: (node) => this.#state.nameOf(node),
       clusterStatus: this.clusterStatus,
     })
     this.#state.eventSources.start()
@@ -364,13 +373,22 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     return this.#shutdown.leave(options)
   }
 
-  /** Cleans up after a failed start. The second pass closes whatever was still opening during the first. */
-  async abandon(error: unknown): Promise<void> {
+  /**
+   * Cleans up after a failed start. The second pass closes whatever was still opening during the first. The directory of a manager
+   * that the cluster has forgotten is cleared, if there is a join string to start over with.
+   */
+  async abandon(error: unknown): Promise<'failed' | 'join-anew'> {
     this.#shutdown.settleContainersAfter(error)
     await this.stop()
     await this.#state.identity.settled()
     await this.#parts.stop()
-    if (isSkeinError(this.failure ?? error, 'ERR_SKEIN_REMOVED')) await stopLeftoverTasks(this.#state)
+    const [failure, { dir, token, options }] = [this.failure ?? error, this.#state]
+    if (!isSkeinError(failure, 'ERR_SKEIN_REMOVED')) return 'failed'
+    await stopLeftoverTasks(this.#state)
+    if (!failure.detail.forgotten || dir === undefined || token === undefined) return 'failed'
+    options.logger.info({}, 'the cluster has forgotten this manager, so it joins as a new node')
+    await forgetNode(dir)
+    return 'join-anew'
   }
 
   /**

@@ -13,15 +13,20 @@ import type { LeaveOptions, StopOptions } from './stopping/stop-options.js'
 /** The names that `peer.on` takes, each with the arguments of its listener. */
 export interface PeerEvents {
   /**
-   * A new leader is known, or a manager has lost the leader. A loss is reported once, however many terms the election takes.
+   * `leader` is the leading node's id, and `name` its name. A new listener first hears of the present leader, if there is one.
+   * Later events mean that a new leader is known, or that a manager has lost the leader, and both are undefined.
+   * A loss is reported once, however many terms the election takes.
    * If this peer is elected, the event waits until it serves as the leader.
    * So `leading` is true in the listener, and false again at the next event. An exception in a listener becomes a process warning.
    */
-  leader: [{ readonly leader: string | undefined; readonly term: number }]
+  leader: [{ readonly leader: string | undefined; readonly name: string | undefined; readonly term: number }]
   /** This peer was promoted to manager or demoted to worker. */
   role: [{ readonly role: NodeRole; readonly was: NodeRole }]
-  /** The failure detector's view of another peer has changed. `left` is an orderly stop; `gone` is a failure or a removal. */
-  member: [{ readonly node: string; readonly state: 'alive' | 'suspect' | 'gone' | 'left' }]
+  /**
+   * The failure detector's view of another peer has changed. `node` is its id, and `name` its name. `left` is an orderly stop;
+   * `gone` is a failure or a removal.
+   */
+  member: [{ readonly node: string; readonly name: string; readonly state: 'alive' | 'suspect' | 'gone' | 'left' }]
   /** This process did not run for at least `blockedMs` (from 200): its event loop was blocked, or it was paused. */
   stall: [{ readonly blockedMs: number }]
 }

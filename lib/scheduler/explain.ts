@@ -214,7 +214,7 @@ function obstacleOf(reason: PlacementReason): PlacementObstacle {
   }
 }
 
-/** One reason in words, with its count. Clients before 0.7.0 parse the phrases that `parseObstacles` knows. */
+/** One reason in words, with its count. `parseObstacles` reads these phrases from stored text. */
 export function describeReason(reason: PlacementReason): string {
   const nodes = reason.nodes === 1 ? '1 node' : `${reason.nodes} nodes`
   const lack = reason.nodes === 1 ? 'lacks' : 'lack'

@@ -12,8 +12,6 @@ import { meetsConstraints } from '../model/spec/constraints.js'
 import {
   boundVolumesOfTask,
   dataOfTask,
-  hasMarks,
-  lastRunOf,
   type SlotRef,
   type VolumeOwner,
   volumeOwnerOf,
@@ -104,11 +102,6 @@ export function neighbourOf(view: StoreView, task: SlotRef, claimed?: ReadonlyMa
     ...paths.flatMap(({ name }) => bindingsOfPath(view, name).flatMap((each) => volumeOwnerOf(view, each) ?? [])),
     ...paths.flatMap(({ name }) => claimed?.get(keyOf(name)) ?? []),
   ]
-  // Below feature level 5 (`hasMarks` is false), the managers cannot record a binding for a path. For a path that the task would
-  // bind, the node of the slot's last run then keeps the task with its data, even while its peer is upgraded.
-  const path = hasMarks(view) ? undefined : paths.find(({ binds }) => binds)
-  const last = path && view.node(lastRunOf(view, task.service, task.slot)?.node ?? '')
-  if (path !== undefined && last !== undefined) owners.unshift({ volume: path.name, node: last.id, nodeName: last.name })
   const constraints = view.spec(task.service, task.specVersion)?.placement.constraints ?? []
   return owners.find((owner) => {
     const node = view.node(owner.node)

@@ -4,6 +4,7 @@
  * version.
  */
 
+import { minimumLevel } from '../base/version.js'
 import { nodeLevelOf } from '../model/level.js'
 import { amountOf, type GenericNeeds, ofKind } from '../model/nodes/generic.js'
 import type { Node } from '../model/nodes/node.js'
@@ -68,12 +69,10 @@ export class NodeTable {
   readonly #constraintMasks = new Map<string, Uint8Array>()
   readonly #driverMasks = new Map<string, Uint8Array>()
   readonly #levelMasks = new Map<number, Uint8Array>()
-  readonly #cluster: StoreView['cluster']
   readonly #values = new Map<string, Int32Array>()
 
   constructor(view: StoreView) {
     this.version = view.version
-    this.#cluster = view.cluster
     this.#view = view
     this.#affinities = affinitiesOf(view)
     this.nodes = [...view.nodes()]
@@ -227,10 +226,11 @@ export class NodeTable {
 
   /** Per node 1 if its skein version supports the task's feature level. Cached for the pass. */
   levelMask(task: ResolvedServiceSpec['task']): Uint8Array {
-    const level = levelOfTask(this.#cluster, task)
+    const level = levelOfTask(task)
     let mask = this.#levelMasks.get(level)
     if (mask === undefined) {
-      mask = Uint8Array.from(this.nodes, (node) => (nodeLevelOf(node) >= level ? 1 : 0))
+      // A record below the minimum is out of date, because the node can only register again with a newer release.
+      mask = Uint8Array.from(this.nodes, (node) => (Math.max(minimumLevel, nodeLevelOf(node)) >= level ? 1 : 0))
       this.#levelMasks.set(level, mask)
     }
     return mask

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { entries, openProgram, root } from '../reference/program.mjs'
 import { typeBreaks } from './compare-types.mjs'
 import { namespaceOf } from './declarations.mjs'
-import { recordFiles } from './record.mjs'
+import { intendedBreaksFile, recordFiles } from './record.mjs'
 import { internals, surfaceBreaks, surfaceOf } from './surface.mjs'
 
 /** One program holds both sets of declarations, so they share the types of Node. The parameters are those of `openProgram`. */
@@ -14,8 +14,22 @@ export function openWithRecord(texts = new Map(), earlier = undefined) {
   return openProgram(new Map([record, ...texts]), earlier, { exactOptionalPropertyTypes: true })
 }
 
-/** One line for each breaking change. */
+/** One line for each breaking change that is not listed as intended, and for each listed one that does not exist. */
 export async function checkBuild(program) {
+  return unexpectedBreaks(await breaksOf(program), readFileSync(intendedBreaksFile, 'utf8'))
+}
+
+/** `list` is the text of intended-breaks.txt. */
+export function unexpectedBreaks(breaks, list) {
+  const intended = list.split(/\r?\n/).filter((line) => line !== '' && !line.startsWith('#'))
+  const stale = intended.filter((line) => !breaks.includes(line))
+  return [
+    ...breaks.filter((line) => !intended.includes(line)),
+    ...stale.map((line) => `scripts/api/intended-breaks.txt lists a change that this build does not have: ${line}`),
+  ]
+}
+
+async function breaksOf(program) {
   const loaded = {}
   for (const [name, path] of Object.entries(internals))
     loaded[name] = (await import(pathToFileURL(join(root, 'dist', `${path}.js`))))[name]

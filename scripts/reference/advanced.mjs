@@ -2,12 +2,12 @@
 import { innerMembersOf, membersOf, nameOf } from './members.mjs'
 import { commentOf } from './program.mjs'
 
-/** The name of the page that lists the advanced and deprecated parts of the API. */
+/** The name of the page that lists the advanced parts of the API. */
 export const advancedPage = 'advanced'
 
-/** The `@advanced` or `@deprecated` tag of an export or a member. A tag on one overload covers all. */
+/** The `@advanced` tag of an export or a member. A tag on one overload covers all. */
 export function markOf(declarations) {
-  return declarations.flatMap((each) => commentOf(each).tags).find(({ name }) => name === 'advanced' || name === 'deprecated')
+  return declarations.flatMap((each) => commentOf(each).tags).find(({ name }) => name === 'advanced')
 }
 
 /** The members of an item that have such a tag, as `{ name, declarations }`. The name begins with the item's. */
@@ -55,7 +55,7 @@ export function gapsOfMarks(items) {
   return items.flatMap((item) => [
     ...[item, ...markedMembersOf(item)]
       .filter(({ declarations }) => markOf(declarations)?.text === '')
-      .map(({ name, declarations }) => `${name} does not say in @${markOf(declarations).name} what to use instead`),
+      .map(({ name }) => `${name} does not say in @advanced what to use instead`),
     ...item.declarations
       .flatMap((declaration) => (declaration.members === undefined ? [declaration] : membersOf([declaration])))
       .flatMap(nestedIn)

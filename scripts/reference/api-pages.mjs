@@ -1,4 +1,4 @@
-// The index of the API, one page for each area, and the page of what is advanced or deprecated.
+// The index of the API, one page for each area, and the page of what is advanced.
 import ts from 'typescript'
 import { advancedPage, markedMembersOf, markOf } from './advanced.mjs'
 import { callsWithExample } from './areas.mjs'
@@ -14,10 +14,9 @@ const tagTitles = {
   param: 'Parameter',
   returns: 'Returns',
   see: 'See',
-  since: 'Since',
 }
 
-const advancedTitle = 'Advanced and deprecated API'
+const advancedTitle = 'Advanced API'
 
 /** Pairs of a path below docs/reference and a text. */
 export function apiPages(program, items, complain) {
@@ -53,14 +52,14 @@ function advancedPageOf(page) {
     const members = own.flatMap((owner) => markedMembersOf(owner).map((member) => ({ ...member, owner })))
     const moved = own.filter(({ area }) => area.page === advancedPage)
     const tagged = moved.filter(({ declarations }) => markOf(declarations) !== undefined)
-    const rows = [...members, ...tagged].map((each) => {
-      const { name, text } = markOf(each.declarations)
-      return [linkToMarked(each, page.from), name, prose(text, page.from)]
-    })
+    const rows = [...members, ...tagged].map((each) => [
+      linkToMarked(each, page.from),
+      prose(markOf(each.declarations).text, page.from),
+    ])
     if (rows.length + moved.length === 0) return []
     return [
       `## ${entry}`,
-      rows.length > 0 && table(['name', 'status', 'what to use instead'], rows),
+      rows.length > 0 && table(['name', 'what to use instead'], rows),
       members.map((member) => memberSection(member, page)),
       [...tagged, ...moved.filter((item) => !tagged.includes(item))].map((item) => section(item, page, '###')),
     ]
@@ -69,8 +68,7 @@ function advancedPageOf(page) {
     `# ${advancedTitle}`,
     generatedNote,
     'Most programs need nothing on this page. The [other pages](../api.md) describe the usual way to do each job.',
-    '- **Advanced** items are fully supported. They give more control than the usual way, and take more work to use correctly.\n' +
-      '- **Deprecated** items [keep working](../stability.md#compatibility-guarantees), but new code should not use them.',
+    'Advanced items are fully supported. They give more control than the usual way, and take more work to use correctly.',
     'The types that only these items use are also described here.',
     groups,
   ])
@@ -88,8 +86,7 @@ function memberSection({ name, declarations, owner }, page) {
 /** Says why something is on the advanced page, and what to use instead. */
 function advice({ declarations, neededBy }, { from }) {
   const mark = markOf(declarations)
-  if (mark !== undefined)
-    return `**${mark.name === 'advanced' ? 'Advanced' : 'Deprecated'}.** ${prose(mark.text, from).replace(/\s+/g, ' ')}`
+  if (mark !== undefined) return `**Advanced.** ${prose(mark.text, from).replace(/\s+/g, ' ')}`
   return neededBy && `Needed only with ${neededBy.map((each) => linkToMarked(each, from)).join(', ')}.`
 }
 
@@ -120,8 +117,6 @@ function indexPage(items, examples, complain) {
       'from outside. Both give a `Cluster`. The [fields of a spec](spec.md) and the [error codes](errors.md) have pages of their own.',
     'In the examples, `peer` is what `createPeer` gave, `cluster` is a peer or a client, and `signal` is an `AbortSignal`. ' +
       'The signatures leave out `readonly`.',
-    '"Since" names the release that added a call or field. Until a cluster has reached that release\'s ' +
-      '[feature level](../guides/upgrade.md#feature-levels), the call can be rejected, and the field can be absent.',
     table(['page', 'import from', 'calls with an example'], pages),
     'These pages and the lists below show one way to do each job. ' +
       `[${advancedTitle}](api/${advancedPage}.md) has the remaining exports and members, each with what to use instead.`,
@@ -154,7 +149,7 @@ function section(item, page, level = '##') {
       origin,
       parameters && `Type parameters: ${parameters.join(', ')}.`,
       bases.length > 0 && `Has all members of ${bases.map((each) => typeText(each, page)).join(', ')}.`,
-      marked.length > 0 && `Also has [advanced or deprecated members](${hrefOf(locationOf(marked[0].name), page.from)}).`,
+      marked.length > 0 && `Also has [advanced members](${hrefOf(locationOf(marked[0].name), page.from)}).`,
     ]
       .filter(Boolean)
       .join(' '),
@@ -188,7 +183,6 @@ function described(name, location, declaration, { from, examples }) {
 }
 
 function formatTag({ name, text }, from) {
-  if (name === 'since') return `${tagTitles.since} ${text}.`
   const description = name === 'param' ? text.replace(/^\w+(\.\w+)*/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
   if (name === 'throws' && /^Never\b/.test(text)) return prose(text.replace('Never', 'Never throws'), from)
   const continued = name === 'throws' ? description.replace(/^[A-Z](?=[a-z]+\b)/, (first) => first.toLowerCase()) : description

@@ -56,7 +56,7 @@ export function nodesIn(node) {
 export function commentOf(node) {
   const holder = ts.isVariableDeclaration(node) ? node.parent.parent : node
   const body = (holder.jsDoc?.at(-1)?.getText() ?? '').replace(/^\/\*\*|\*\/$/g, '').replace(/^[ \t]*\* ?/gm, '')
-  const [text, ...rest] = body.split(/(?:^|\s)@(example|throws|param|returns|see|since|advanced|deprecated|labels|module)\b/)
+  const [text, ...rest] = body.split(/(?:^|\s)@(example|throws|param|returns|see|advanced|labels|module)\b/)
   const tags = rest.flatMap((name, at) => (at % 2 === 0 ? [{ name, text: rest[at + 1].trim() }] : []))
   // The comment at the head of a file is not about the declaration that happens to follow it.
   const isHeader = holder.pos === 0 && /\*\/\s*\n\s*\n\s*$/.test(holder.getSourceFile().text.slice(0, holder.getStart()))

@@ -1,8 +1,7 @@
-// The page of a spec's fields. Types and meanings come from `ServiceSpec`; defaults, levels and effects from the model's table.
+// The page of a spec's fields. Types and meanings come from `ServiceSpec`; defaults and effects from the model's table.
 import { inspect } from 'node:util'
 import ts from 'typescript'
 
-import { firstReleaseOf } from '../../dist/lib/base/version.js'
 import { specFields } from '../../dist/lib/model/spec/spec-fields.js'
 import { generatedNote, pageOf, prose, table } from './markdown.mjs'
 import { commentOf, isOurs } from './program.mjs'
@@ -23,10 +22,9 @@ export function specPage(program, items, complain) {
     '# The fields of a spec',
     generatedNote,
     'A `ServiceSpec` says what should run. `services.create` takes one, and each service of a [stack file](compose-keys.md) becomes one.',
-    'In the tables, `[]` stands for the items of a list. During an upgrade, a field needs the ' +
-      '[feature level](../guides/upgrade.md#feature-levels) of the release that added it. The last column says what a change of the field does:',
+    'In the tables, `[]` stands for the items of a list. The last column says what a change of the field does:',
     table(['a change', 'effect'], Object.values(changes)),
-    sectionsOf('', [checker.getDeclaredTypeOfSymbol(symbol)], { fields: specFields, level: 1 }, { checker, complain }),
+    sectionsOf('', [checker.getDeclaredTypeOfSymbol(symbol)], { fields: specFields }, { checker, complain }),
   ])
 }
 
@@ -42,8 +40,7 @@ function sectionsOf(path, types, parent, context) {
   )
   const fields = [...new Set(properties.map(({ symbol }) => symbol.name))].map((name) => {
     const variants = properties.filter(({ symbol }) => symbol.name === name)
-    const own = parent.fields?.[name]
-    const row = { change: parent.change, ...own, level: Math.max(parent.level, own?.level ?? 0) }
+    const row = { change: parent.change, ...parent.fields?.[name] }
     const fullName = path === '' ? name : `${path}.${name}`
     const meaning = meaningOf(checker, variants, shapes)
     if (meaning === '') complain(`the field ${fullName} of a spec has no description`)
@@ -59,14 +56,13 @@ function sectionsOf(path, types, parent, context) {
         `\`${typeText}\``,
         fallback,
         prose(rest, 'spec.md'),
-        firstReleaseOf(row.level),
         changes[row.change]?.[0] ?? 'see its fields',
       ],
       below: sectionsOf(isList ? `${fullName}[]` : fullName, variantTypes, row, context),
     }
   })
   if (fields.length === 0) return []
-  const head = ['field', 'type', 'default', 'meaning', 'since', 'a change']
+  const head = ['field', 'type', 'default', 'meaning', 'a change']
   return [
     `## ${path || 'The service'}`,
     table(

@@ -58,6 +58,8 @@ const dataOfLevel = {
       ['queues.job', ['mail', 'postponed'], { attempts: 1, errors: [] }],
     ]
   },
+  // It stores no new kind of data so far.
+  11: async () => [],
 }
 
 export async function writeFixtures(path, level) {

@@ -7,6 +7,16 @@ import { read, run, workDir } from './checkout.mjs'
 
 const install = (cwd, ...packages) => run(['npm', 'install', '--prefix', '.', '--no-audit', '--no-fund', ...packages], { cwd })
 
+/** Starts the README's program three times on this host, and ends once all have heard who leads. */
+export const threeTerminals = `node cluster.mjs a > a.log & a=$!
+trap 'kill $a $b $c 2> /dev/null || true; wait' EXIT
+until grep -qs 'runs here' a.log; do kill -0 $a; sleep 0.2; done
+join=$(grep -o 'skein://.*' a.log)
+node cluster.mjs b "$join" > b.log & b=$!
+node cluster.mjs c "$join" > c.log & c=$!
+until grep -qs 'a leads' b.log && grep -qs 'a leads' c.log; do kill -0 $b; kill -0 $c; sleep 0.2; done
+cat b.log c.log`
+
 /** Resolves to the project's directory. */
 export async function installInEmptyProject(tarball) {
   hideCheckoutPackages()
@@ -38,7 +48,7 @@ export async function testTarball(tarball, version, node) {
   for (const page of ['README.md', 'docs/start/queue.md']) {
     const { file, program, script } = exampleOf(await withFreePorts(installed(page)), page)
     writeFileSync(join(cwd, file), program)
-    await run(['sh', '-ec', script], options)
+    await run(['sh', '-ec', page === 'README.md' ? threeTerminals : script], options)
   }
 
   // The adapters need optional peers, which the programs above had to do without.

@@ -54,7 +54,5 @@ export function listRelease(version) {
   const commit = git('rev-parse', `v${version}^{commit}`)
   replaceIn(releasesFile, /(?<=const commits = \{[^}]*)\}/, `  '${version}': '${commit}',\n}`)
   replaceIn(releasesFile, /(?<=lastRelease = ')[^']+/, version)
-  for (const path of git('ls-files', 'test/*/mixed-releases.test.ts').split('\n').filter(Boolean))
-    replaceIn(path, /(?<=testMixedCluster\(lastRelease, )\d+/, String(currentLevel()))
   replaceIn('CHANGELOG.md', firstHeading, (heading) => (/unreleased/i.test(heading) ? heading : `## Unreleased\n\n${heading}`))
 }

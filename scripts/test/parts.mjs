@@ -21,7 +21,7 @@ const features = {
   routes: ['http', 'http2', 'acme', 'front-door', 'balancer'],
   secrets: ['payloads'],
   stacks: ['compose', 'frontends/cli/deploy'],
-  upgrade: ['mixed-releases', 'second-release', 'old-managers', 'stored-directories', 'level'],
+  upgrade: ['mixed-releases', 'stopped-cluster', 'stopped-clusters', 'stored-directories', 'level'],
   volumes: ['mounts', 'docker-data', 'docker-files', 'mirror'],
 }
 

@@ -84,6 +84,7 @@ const onEachNode = ['virtual/callbacks/cases', 'cluster/runtime/ingress/http2', 
 /** These files check times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
 const solitary = [
   'cluster/peer/app-deploys/processes',
+  'cluster/peer/app-deploys/sizes',
   // It saves 20 MB within the time limits of a stop, and other files' installations can slow the disk down.
   'repo/examples/rooms-stop',
   'system/drill',

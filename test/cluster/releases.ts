@@ -8,11 +8,11 @@ import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { SkeinError } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { systemClock } from '../../lib/base/system.js'
-import { connect } from '../../lib/index.js'
+import { connect, type createPeer } from '../../lib/index.js'
 import { type EarlierRelease, releaseArchive, unpack } from '../support/earlier-releases.js'
 import { freePort } from '../support/ports.js'
 
@@ -35,6 +35,7 @@ export interface ReleasePeer {
   readonly name: string
   readonly release: Release
   readonly ready: Ready
+  readonly pid: number
   /** What it has written to stderr. */
   stderr(): string
   end(signal: NodeJS.Signals): Promise<void>
@@ -57,6 +58,11 @@ export class ReleaseYard {
     return join(release === 'this' ? root : join(this.dir, release), 'dist', 'npm', 'cli.js')
   }
 
+  /** The release's main entry. */
+  library(release: Release): Promise<{ connect: typeof connect; createPeer: typeof createPeer }> {
+    return import(pathToFileURL(join(this.cli(release), '..', 'index.js')).href)
+  }
+
   peerDir(name: string): string {
     return join(this.dir, name)
   }
@@ -70,12 +76,16 @@ export class ReleaseYard {
     const ended = once(child, 'exit')
     const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })
     const first = await Promise.race([once(lines, 'line'), ended.then(() => undefined)])
-    if (first === undefined) throw new Error(`${name} (${release}) ended: ${stderr()}`)
+    const ready = first === undefined ? undefined : JSON.parse(String(first[0]))
+    if (ready === undefined || 'error' in ready) {
+      await ended
+      throw new Error(`${name} (${release}) ended: ${ready?.error.message ?? stderr()}`)
+    }
     const end = async (signal: NodeJS.Signals): Promise<void> => {
       child.kill(signal)
       await ended
     }
-    return { name, release, ready: JSON.parse(String(first[0])) as Ready, stderr, end }
+    return { name, release, ready, pid: child.pid as number, stderr, end }
   }
 
   /** Starts the process without waiting for it to be ready. */

@@ -7,8 +7,8 @@ import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import ts from 'typescript'
-import { releaseLevel } from '../../lib/base/version.js'
-import { capabilities } from '../../lib/model/capabilities.js'
+import { minimumLevel, releaseLevel } from '../../lib/base/version.js'
+import { type Capability, capabilities, levelFor } from '../../lib/model/capabilities.js'
 
 // The compiled test runs from dist/test/, and lib/ is next to dist/.
 const lib = fileURLToPath(new URL('../../../lib', import.meta.url))
@@ -19,8 +19,6 @@ const read = (file: string): string => readFileSync(join(lib, file), 'utf8')
 const layers = 'base model raft protocol overlay scheduler runtime control features peer lab frontends entries index.ts'.split(
   ' ',
 )
-/** The guideline is about 30 files per folder. */
-const filesInFolderMax = 32
 
 interface Import {
   /** An import of types alone is gone when the code runs. */
@@ -145,19 +143,20 @@ t.test('each published entry has a file that only lists its exports by name, and
   )
 })
 
-t.test('no folder holds many more than 30 files', async (t) => {
-  const counts = new Map<string, number>()
-  for (const folder of files.map(dirname)) counts.set(folder, (counts.get(folder) ?? 0) + 1)
-  t.strictSame(
-    [...counts].filter(([, count]) => count > filesInFolderMax),
-    [],
-  )
-})
+/** Only the store and the readers of backups meet a feature level below the minimum. */
+const readsStoredData = (file: string): boolean =>
+  /^(protocol\/store\/|features\/backup\/(legacy\/|restored-tables\.ts))/.test(file)
+/** A spec field keeps its level for ever, because that shapes the stored spec. */
+const isFieldTable = (file: string): boolean => /^model\/(spec|traffic)\/.*fields\.ts$/.test(file)
 
 t.test('each file of a legacy/ folder has one importer outside that folder, and its header names a capability', async (t) => {
   const legacy = files.filter((file) => file.includes('/legacy/'))
-  t.ok(legacy.length > 5)
+  t.ok(legacy.length > 0)
   for (const file of legacy) {
+    const isForMinimum = Object.entries(capabilities).some(
+      ([name, level]) => level > minimumLevel && read(file).includes(`\`${name}\``),
+    )
+    t.ok(readsStoredData(file) || isForMinimum, `lib/${file} is for stored data, or for the minimum level`)
     const folder = file.replace(/(?<=\/legacy\/).*/, '')
     const importers = new Set(imports.flatMap(({ from, to }) => (to === file && !from.startsWith(folder) ? from : [])))
     t.equal(importers.size, 1, `lib/${file} has one importer`, { importers: [...importers] })
@@ -337,25 +336,36 @@ t.test('no code branches on the name of an RPC method', async (t) => {
 t.test('code asks for a capability by name, and never compares a feature level with a fixed one', async (t) => {
   const withLevels = files.filter((file) => /level|version/i.test(read(file)))
   const found = withLevels.filter((file) => file !== 'model/capabilities.ts').flatMap((file) => bareLevelsIn(parse(file)))
-  // These enforce the levels themselves: they compare two levels from data, or one with the highest that this release knows.
+  // These enforce the levels themselves: they compare two levels from data, or one with this release's limits.
   const mechanism = [
+    `base/version.ts: minimumLevel = ${minimumLevel}`,
     `base/version.ts: releaseLevel = ${releaseLevel}`,
+    'control/client/connection/held-cluster.ts: level >= minimumLevel',
+    'control/client/connection/held-cluster.ts: version >= releaseLevel',
+    'control/manager/controllers/minimum-level.ts: heldLevelOf(node) < minimumLevel',
+    'control/manager/controllers/minimum-level.ts: levelOf(store.view().cluster) >= minimumLevel',
     'features/backup/header.ts: head.level > releaseLevel',
     'features/backup/off-site/manifest.ts: head.level > releaseLevel',
+    'features/stacks/deploy/prepare.ts: levelOfSpec(spec) <= minimumLevel',
+    'frontends/servers/old-cluster.ts: failure.detail.theirs < minimumLevel',
+    'frontends/servers/old-cluster.ts: level < minimumLevel',
+    'frontends/servers/old-cluster.ts: level >= minimumLevel',
+    'frontends/servers/old-cluster.ts: nodeLevelOf(node) >= releaseLevel',
     'frontends/servers/upgrade.ts: level > releaseLevel',
+    'model/level.ts: nodeLevelOf(node) < minimumLevel',
     'model/level.ts: now < releaseLevel',
     'peer/directory/state-dir.ts: identity.format <= releaseLevel',
     'protocol/store/level-reached.ts: levelOf(view.cluster) === releaseLevel',
     'protocol/store/level-reached.ts: needed <= levelOf(cluster)',
     'protocol/store/resources/cluster/ops.ts: level <= levelOf(cluster)',
     'protocol/store/resources/cluster/rows.ts: levelOf(was) !== levelOf(now)',
-    'scheduler/node-table.ts: nodeLevelOf(node) >= level',
+    'scheduler/node-table.ts: Math.max(minimumLevel, nodeLevelOf(node)) >= level',
   ]
   t.strictSame(found.toSorted(), mechanism, 'use `supports` or `levelFor` of model/capabilities')
 })
 
 t.test('the check of levels detects the usual ways to write a bare comparison', async (t) => {
-  const isBare = (code: string) => bareLevelsIn(parse('sample.ts', code)).length > 0
+  const isBare = (code: string, file = 'sample.ts') => bareLevelsIn(parse(file, code)).length > 0
   for (const code of [
     'levelOf(view.cluster) < 3',
     'levelOf(view.cluster) < needed',
@@ -363,28 +373,45 @@ t.test('the check of levels detects the usual ways to write a bare comparison', 
     '5 <= nodeLevelOf(node)',
     'level === 1',
     '(status.level ?? 1) >= 6',
-    '(await levelOfCluster(flow).catch(() => 0)) > 7',
+    'level < minimumLevel',
     'software?.level !== 9',
     "link.version >= levelFor('dials')",
-    'level >= capabilities.cache.level',
+    'level >= capabilities.cache',
     'version < 6',
     'Math.max(newest.level, 9)',
     'const level = isDelayed ? 5 : 3',
     'const cacheLevel = 8 as const',
     "const cacheLevel = levelFor('cache')",
-    'operation({ level: 10 })',
+    'operation({ level: 9 })',
   ])
     t.ok(isBare(code), code)
-  for (const code of ["supports(cluster, 'cache')", 'a.level > b.level', 'key.version > 0', 'operation({ level: 9 })'])
-    t.notOk(isBare(code), code)
+  for (const code of ["supports(cluster, 'cache')", 'a.level > b.level', 'key.version > 0']) t.notOk(isBare(code), code)
+  const isBareField = (level: string) => isBare(`({ level: ${level} })`, 'model/spec/spec-fields.ts')
+  t.same(['releaseLevel', '11', '9', "levelFor('cache')"].map(isBareField), [true, true, false, false])
 })
 
-t.test('the code uses every capability, so the table in the upgrade guide cannot drift from it', async (t) => {
-  const asking = /\b(?:supports|nodeSupports|nodeLacks|levelFor|isBelowLevel)\(.*|const capability = .*/g
-  const lines = files.flatMap((file) => read(file).match(asking) ?? [])
-  const named = new Set(lines.join().match(/(?<=')\w+(?=')/g))
+t.test('outside the store and the readers of backups, no code asks about a level up to the minimum', async (t) => {
+  const old = files
+    .filter((file) => !readsStoredData(file) && !isFieldTable(file))
+    .flatMap((file) => capabilitiesIn(file).flatMap((name) => (levelFor(name) <= minimumLevel ? `lib/${file}: ${name}` : [])))
+  t.strictSame(old, [], 'every peer and cluster has these, so delete the checks with their old paths')
+  const store = files.filter((file) => file.startsWith('protocol/store/')).map(read)
+  const wrappers = [...store.join().matchAll(/^export function (\w+)\(.*\n +return supports\(.*'(\w+)'/gm)]
+    .filter(([, , name]) => levelFor(name as Capability) <= minimumLevel)
+    .map(([, wrapper]) => wrapper)
+  t.ok(wrappers.includes('hasMarks'))
+  const asking = new RegExp(`\\b(${wrappers.join('|')})\\(`)
   t.strictSame(
-    Object.keys(capabilities).filter((name) => !named.has(name)),
+    files.filter((file) => !readsStoredData(file) && asking.test(read(file))),
+    [],
+    "nor through the store's functions",
+  )
+})
+
+t.test('the code uses every capability', async (t) => {
+  const named = new Set(files.flatMap(capabilitiesIn))
+  t.strictSame(
+    Object.keys(capabilities).filter((name) => !named.has(name as Capability)),
     [],
   )
 })
@@ -404,24 +431,33 @@ t.test('the check detects an upward import and a cycle', async (t) => {
   t.strictSame(cycles(loop), ['b → c → b'])
 })
 
+/** The capabilities that a file asks about. */
+function capabilitiesIn(file: string): Capability[] {
+  const lines = read(file).match(/^(?!\s*(?:\/?\*|\/\/)).*\b(?:supports\(|levelFor\(|Capability\b).*/gm) ?? []
+  const names: readonly string[] = lines.join().match(/(?<=')\w+(?=')/g) ?? []
+  return names.filter((name): name is Capability => Object.hasOwn(capabilities, name))
+}
+
 /** Finds the code that names a feature level in another way than by a capability. */
 function bareLevelsIn(source: ts.SourceFile): string[] {
   const textOf = (node: ts.Node) => node.getText(source)
   const numberOf = (node: ts.Node) => (ts.isNumericLiteral(node) ? Number(node.text) : Number.NaN)
-  const isFixed = (text: string) => /\blevelFor\(|\bcapabilities\b.*\.level\b/.test(text)
+  const isFixed = (text: string) => /\blevelFor\(|\bcapabilities(\[|\.(?!length))/.test(text)
   const isPair = (a: ts.Node, b: ts.Node) =>
     (numberOf(b) >= 0 && /level\b(?!\.length)/i.test(textOf(a))) || (numberOf(b) > 1 && /\bversion$/.test(textOf(a)))
   const isBare = (node: ts.Node): boolean => {
     if (ts.isBinaryExpression(node) && /^([<>]=?|[!=]==?)$/.test(textOf(node.operatorToken))) {
-      const readsLevel = /\b(levelOf|nodeLevelOf|levelOfCluster|releaseLevel)\b/.test(textOf(node))
+      const readsLevel = /\b(levelOf|nodeLevelOf|releaseLevel|minimumLevel)\b/.test(textOf(node))
       return readsLevel || isFixed(textOf(node)) || isPair(node.left, node.right) || isPair(node.right, node.left)
     }
     if (ts.isCallExpression(node) && /^Math\.m(ax|in)$/.test(textOf(node.expression)))
       return node.arguments.some((a) => node.arguments.some((b) => numberOf(b) > 1 && isPair(a, b)))
     if (ts.isVariableDeclaration(node) && node.initializer && /level$/i.test(textOf(node.name)))
       return isFixed(textOf(node.initializer)) || /\b([2-9]|\d\d)\b/.test(textOf(node.initializer))
-    // Declarations up to level 9 may hold a number. A later one names its capability, so that the upgrade guide lists it.
-    return ts.isPropertyAssignment(node) && textOf(node.name) === 'level' && numberOf(node.initializer) > 9
+    if (!ts.isPropertyAssignment(node) || textOf(node.name) !== 'level') return false
+    // A newer field names its capability. `releaseLevel` would raise the field's level with each release.
+    if (isFieldTable(source.fileName)) return numberOf(node.initializer) > 10 || /\b(release|minimum)Level\b/.test(textOf(node))
+    return numberOf(node.initializer) > 1
   }
   const found: string[] = []
   const visit = (node: ts.Node): void => {

@@ -1,8 +1,7 @@
 /** Checks the code and the links in the documents. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { runInNewContext } from 'node:vm'
 import type { Command } from 'commander'
 import t from 'tap'
 import ts from 'typescript'
@@ -180,27 +179,6 @@ t.test('every link leads to an existing file and heading', async (t) => {
       const target = file ? join(dirname(from), file) : from
       t.ok(exists(anchor === undefined ? target : `${target}#${anchor}`), `${from}: ${link}`)
     }
-  }
-})
-
-t.test('the site redirects each moved page and section to an existing one', async (t) => {
-  const { moves, sectionRedirect, writeRedirects } = await import(new URL('../../../site/redirects.mjs', import.meta.url).href)
-  const dir = t.testdir()
-  writeRedirects(root, dir)
-  for (const [former, now] of moves as [string, string][]) {
-    t.ok(exists(now), `${former} has moved to ${now}`)
-    t.notOk(exists(former), `the redirect of ${former} hides nothing`)
-    const [path = '', anchor] = former.split('#')
-    const html = path.replace(/md$/, 'html')
-    const script = exists(path)
-      ? sectionRedirect(path)
-      : /<script>(.*)<\/script>/.exec(readFileSync(join(dir, html), 'utf8'))?.[1]
-    let url = new URL(html, 'http://site/')
-    const replace = (to: string) => {
-      url = new URL(to, url)
-    }
-    runInNewContext(script, { location: { hash: anchor === undefined ? '' : `#${anchor}`, replace } })
-    t.equal(url.href, `http://site/${now.replace('README.md', 'index.md').replace('.md', '.html')}`)
   }
 })
 

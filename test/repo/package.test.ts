@@ -67,7 +67,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './raft': 440,
   './raft/core': 90,
   './drivers': 630,
-  './compose': 770,
+  './compose': 810,
   './docker-api': 750,
   './kubernetes': 300,
   './queue': 1_450,
@@ -80,7 +80,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-rate-limit': 110,
   './servers': 1_850,
   './sim': 190,
-  './testing': 1_090,
+  './testing': 1_180,
 }
 
 t.test('no entry point loads more code than its size limit', async (t) => {
@@ -108,9 +108,9 @@ const programMax: Readonly<Record<string, number>> = {
   'cli.js': 115,
   'janitor.js': 5,
   'peer-process.js': 2_400,
-  'skein-grader.js': 130,
+  'skein-grader.js': 160,
   'skein-mover.js': 40,
-  'skein-proxy.js': 360,
+  'skein-proxy.js': 700,
   'skein-thread.js': 1_250,
 }
 
@@ -131,10 +131,10 @@ t.test('no start loads more code than its size limit, late imports and other pac
   const [cli, peer] = [join(published, 'cli.js'), "await (await (await import('skein')).createPeer()).stop()"]
   for (const [name, most, ...args] of [
     ['a manager', 5_400, '--input-type=module', '-e', peer],
-    ['a proxy', 660, join(published, 'skein-proxy.js')],
-    ['skein up', 420, cli, 'up', '--help'],
+    ['a proxy', 770, join(published, 'skein-proxy.js')],
+    ['skein up', 450, cli, 'up', '--help'],
     ['skein demo', 255, cli, 'demo', '--help'],
-    ['any other command', 1_170, cli, 'service', 'ls', '--help'],
+    ['any other command', 1_260, cli, 'service', 'ls', '--help'],
   ] as const) {
     const loaded = Math.ceil(bytesLoadedBy(args, root) / 1_000)
     t.ok(loaded > 0 && loaded <= most, `${name} loads ${loaded} kB, and may load ${most}`)

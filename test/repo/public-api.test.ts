@@ -11,11 +11,17 @@ import { root } from '../support/documents.js'
 t.setTimeout(120_000)
 
 const load = (name: string) => import(new URL(`../../../scripts/api/${name}.mjs`, import.meta.url).href)
-const { checkBuild, checkTypes, openWithRecord } = await load('check')
+const { checkBuild, checkTypes, openWithRecord, unexpectedBreaks } = await load('check')
 const program = openWithRecord()
 
 t.test('this build is compatible with the recorded release', async (t) => {
   t.same(await checkBuild(program), [], 'see "Keep the API compatible" in contributing/conventions.md')
+})
+
+t.test('only the listed breaks pass, and a stale entry fails', async (t) => {
+  t.same(unexpectedBreaks(['a: was removed'], '# A comment.\na: was removed\n'), [])
+  t.same(unexpectedBreaks(['a: was removed', 'b: was removed'], 'a: was removed\n'), ['b: was removed'])
+  t.match(unexpectedBreaks([], 'a: was removed\n'), [/does not have: a: was removed$/])
 })
 
 t.test('in the real declarations, the check finds each break and allows each addition', async (t) => {
@@ -44,7 +50,9 @@ t.test('in the real declarations, the check finds each break and allows each add
   edit('protocol/contract/data/transfers', /interface VolumeTransfer .*/, '$& added: string;')
   edit('model/event', /type EventKind =/, "$& 'added' |")
 
-  t.same(checkTypes(openWithRecord(texts, program)).sort(), [
+  const intended: string[] = checkTypes(program)
+  const breaks: string[] = checkTypes(openWithRecord(texts, program))
+  t.same(breaks.filter((line) => !intended.includes(line)).sort(), [
     'ErrorDetail.ERR_SKEIN_REMOTE.method: was removed',
     'Progress.desired: is now optional',
     'RuntimeDriver.added: is now required',

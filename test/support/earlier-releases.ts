@@ -13,6 +13,7 @@ const commits = {
   '0.7.0': '6ecc66ce5740436c26f7615024efed00fa3680cf',
   '0.8.0': '1110cd68bc9f714e3458e6c627c12583ca8b7e9b',
   '0.9.0': '02309fe9355c8eacc5a136ac99f9c9ab05f43ce1',
+  '0.10.0': '93c9cfe23456a6c85dda3eca6aafd5c39eb5ac05',
 }
 
 export type EarlierRelease = keyof typeof commits
@@ -20,7 +21,7 @@ export type EarlierRelease = keyof typeof commits
 export const earlierReleases = Object.keys(commits) as readonly EarlierRelease[]
 
 /** CI runs this release in one cluster with the current build. */
-export const lastRelease = '0.9.0' satisfies EarlierRelease
+export const lastRelease = '0.10.0' satisfies EarlierRelease
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const cache = join(root, '.releases')

@@ -18,7 +18,7 @@ export const echoTask = { command: [process.execPath, '-e', echo] }
 
 /** Waits until the service's rollout has finished and its tasks run. */
 export async function converged(peer: Peer, name: string): Promise<void> {
-  for await (const _ of peer.services.converge(name, { monitorMs: 0, timeoutMs: 120_000 }));
+  for await (const _ of peer.services.converge(name, { monitorMs: 0, deadlineMs: 120_000 }));
 }
 
 export async function deploy(peer: Peer, spec: Omit<ServiceSpec, 'task'> & Partial<ServiceSpec>): Promise<void> {

@@ -14,15 +14,15 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { drillBlocker } from '../simulation/drill/real.js'
-import { previousRelease, projectDir } from '../simulation/drill/site/software.js'
+import { projectDir } from '../simulation/drill/site/software.js'
 import { parseSteps } from '../simulation/drill/steps.js'
-import { lacksRelease } from '../support/earlier-releases.js'
+import { lacksRelease, lastRelease } from '../support/earlier-releases.js'
 import { chosenDockerd } from '../support/engine.js'
 
 const dockerd = chosenDockerd()
 const skip = drillBlocker() ?? (dockerd === undefined && 'needs an engine with containerd’s store; see scripts/unpack-engine.sh')
 // The hosts install the previous release too. `lacksRelease` builds it, which must not count against the timeout.
-if (!skip) lacksRelease(previousRelease)
+if (!skip) lacksRelease(lastRelease)
 const timeout = 580_000
 t.setTimeout(timeout)
 

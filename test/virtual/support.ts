@@ -6,9 +6,10 @@
 import { once } from 'node:events'
 import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
-import { type Client, inlineDriver, type Peer, type PeerOptions, type RuntimeDriver } from '../../lib/index.js'
+import { type Client, inlineDriver, makeFoundingToken, type Peer, type PeerOptions, type RuntimeDriver } from '../../lib/index.js'
 import { connectOver } from '../../lib/peer/client/connect.js'
 import { createPeerOver } from '../../lib/peer/index.js'
+import { makeExpiringSeed } from '../../lib/protocol/security/token-expiry.js'
 import type { Teardown } from '../cluster/support.js'
 import { bootstrapCluster, type TestCluster, type TestNode } from '../cluster/test-nodes.js'
 import { eventuallyBy } from '../support/eventually.js'
@@ -55,6 +56,11 @@ export function connect(url: string, options?: Parameters<typeof connectOver>[2]
   return connectOver(network, url, options)
 }
 
+/** A bootstrap token whose first day begins now. The virtual clock may be years ahead of the real one. */
+export function newToken(): string {
+  return makeFoundingToken(makeExpiringSeed(clock.wallMs()))
+}
+
 /** Lets virtual time pass. */
 export function pass(durationMs: number): Promise<void> {
   return pause(clock, durationMs)
@@ -64,7 +70,7 @@ export function pass(durationMs: number): Promise<void> {
  * Replaces the process driver, because a real child process would keep virtual time from advancing. Its only command, `sleep`,
  * runs until it is stopped.
  */
-function fakeProcessDriver(): RuntimeDriver {
+export function fakeProcessDriver(): RuntimeDriver {
   const driver = inlineDriver({ functions: { sleep: async ({ signal }) => void (await once(signal, 'abort')) } })
   return { ...driver, name: 'process' }
 }

@@ -25,7 +25,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: skein
-          image: registry.example.com/skein:0.10.0
+          image: registry.example.com/skein:0.11.0
           command: [skein, up, --kubernetes, --cpus=16, --memory=32G]
           # The peer only dials out, so the other nodes need no way into Kubernetes.
           args: [--dir=/data/skein, --listen=none, --http-port=0, --https-port=0, "--http=:9100"]

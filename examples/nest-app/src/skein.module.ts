@@ -2,9 +2,9 @@ import { Global, Inject, Module, type OnApplicationShutdown } from '@nestjs/comm
 import { createPeer, type Peer } from 'skein'
 
 export const PEER = Symbol('peer')
-const { NODE_ENV = '', FIRST_DEPLOY, SKEIN_JOIN: join, SKEIN_LISTEN: listen, SKEIN_DIR: dir } = process.env
+const { NODE_ENV = '', SKEIN_JOIN: join, SKEIN_LISTEN: listen, SKEIN_DIR: dir } = process.env
 if (!join && !['development', 'test'].includes(NODE_ENV)) throw new Error('Set SKEIN_JOIN, or NODE_ENV=development')
-const options = join ? { join, listen, dir, expect: FIRST_DEPLOY === '1' ? 3 : undefined } : { dir }
+const options = join ? { join, listen, dir, expect: 3 } : { dir }
 
 @Global()
 @Module({ providers: [{ provide: PEER, useFactory: () => createPeer(options) }], exports: [PEER] })

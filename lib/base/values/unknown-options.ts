@@ -1,6 +1,6 @@
 /**
- * Reports the options that a public function does not know. Functions that have accepted any key in an earlier release warn, so
- * that programs keep working. The others throw: see `rejectUnknownOptions`.
+ * Reports the options that a public function does not know. Functions whose callers may share one object between calls
+ * warn. The others throw: see `rejectUnknownOptions`.
  */
 import { SkeinError } from '../errors.js'
 import { nearest } from '../text/nearest.js'

@@ -2,15 +2,10 @@
 import { SkeinError } from '../errors.js'
 
 /**
- * A field name with this suffix may be ignored by a reader that does not know it. Such fields are sent only to peers with a
- * feature level of 2 or higher. Any other unknown field is refused by name, because it may change the request's meaning.
+ * A field name with this suffix may be ignored by a reader that does not know it. Any other unknown field is refused by name,
+ * because it may change the request's meaning.
  */
-export const ignorableSuffix = '?'
-
-/** Adds the `ignorableSuffix` suffix to each name. The type stays, because a reader that knows the fields strips the suffix. */
-export function markIgnorable<Fields extends object>(fields: Fields): Fields {
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name + ignorableSuffix, field])) as Fields
-}
+const ignorableSuffix = '?'
 
 /**
  * Strips the `ignorableSuffix` suffix from known fields and drops unknown fields that have it.

@@ -14,7 +14,7 @@ import { callerIn } from './namespaces.js'
 /** The most secrets that are kept for retries of `create` calls whose outcome is unknown. */
 const unsettledMax = 100
 
-export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
+export function accessOver({ call, caller, warn, warnings }: ClientCalls): AccessKeys {
   /** The secrets of those calls, by request id. The first attempt may have created the key, so a retry must use the same secret. */
   const unsettled = new Map<string, Awaited<ReturnType<typeof makeAccessSecret>>>()
   return {
@@ -31,9 +31,10 @@ export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
         const { created, anchor, addresses } = await scoped.call('access.create', params, head)
         unsettled.delete(head.requestId)
         const caution = warningOf(created)
+        if (caution !== undefined) warnings.ofResult(caution, 'access', o)
         // The key that the user receives combines the secret, the addresses to dial, and the trust anchor by which a client
         // verifies the cluster.
-        return { ...created, key: formatAccessString({ anchor, secret, addresses }), ...(caution && { warning: caution }) }
+        return { ...created, key: formatAccessString({ anchor, secret, addresses }) }
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) unsettled.set(head.requestId, made)
         for (const oldest of [...unsettled.keys()].slice(0, -unsettledMax)) unsettled.delete(oldest)

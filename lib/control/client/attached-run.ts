@@ -3,7 +3,6 @@
  * Input and output are then streamed until it exits.
  */
 
-import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import type { JobEvent, JobExit, JobStreams } from '../../protocol/contract/jobs.js'
@@ -66,16 +65,8 @@ async function awaitTask(
     // `gate` is the status of the job's wait for the services that it depends on.
     if (gate?.state !== 'stuck') lastNotStuckMs = clock.now()
     else if (clock.now() - lastNotStuckMs > stuckMsMax) return { type: 'exit', exitCode: 1, why }
-    items.forEach(rejectOlderNodes)
     await pause(clock, waitMs, signal)
   }
-}
-
-/** Fails if outdated nodes keep the task from being scheduled, because it would stay pending until an upgrade. */
-function rejectOlderNodes({ reason, why }: Task): void {
-  if (reason?.code !== 'unschedulable' || !reason.obstacles.includes('node-outdated')) return
-  const message = `a command with input or a terminal needs release 0.8.0 on its node: ${why}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'driver', reason: 'upgrade-required' })
 }
 
 function exitOf({ observed, exitCode, why }: Task): JobExit {

@@ -10,12 +10,13 @@ import { withoutUndefined } from '../../base/required-defined.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import { listenerOf } from '../../model/options.js'
+import { plainData } from '../../model/validate.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
 import type { Call, WaitingCall } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, MethodParams, MethodResult, UnaryMethod } from '../../protocol/contract/control.js'
-import { fromAnyRelease, type LogRequest } from '../../protocol/contract/insight/logs.js'
+import type { LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { Filter } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { ServiceLogOptions } from '../../protocol/contract/services.js'
@@ -53,7 +54,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     // Validates the options, and builds the call's metadata: its request id, deadline and signal.
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
-    const result = caller.call(method, readParams(method, params, name), head)
+    const result = caller.call(method, withPlainData(readParams(method, params, name)), head)
     return await (name === method ? result : result.catch((error: unknown) => rethrowAs(name, method, error)))
   }
   /** Like `follow`, and warns at once of a task that does not start. */
@@ -64,7 +65,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
       ...signalOf(o),
       ...listenerOf(o),
       monitorMs: o?.monitorMs,
-      timeoutMs: o?.timeoutMs ?? followDeadlineOf(o),
+      deadlineMs: o?.deadlineMs,
     }
     for await (const followed of followGoals(caller, clock, goals, options)) {
       const [text, before] = [followed.progress?.startFailure, reported.get(followed.goal) ?? []]
@@ -122,11 +123,25 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
       ],
       sharedOptions,
     )
-    return fromAnyRelease(readParams('logs', logRequest(which, o), name), (request) => caller.stream('logs', request, o?.signal))
+    return caller.stream('logs', readParams('logs', logRequest(which, o), name), o?.signal)
   }
   const warn = (o: WarningOptions | undefined, code: WarningCode, text: string): void =>
     o?.onWarning === undefined ? warnings.ofResult(text, code) : warnerOf(o, code)(text)
   return { caller, clock, warnings, warn, checkWait, call, done, follow: followAndWarn, logs }
+}
+
+/** The parameters that only the leader validates, each with the path under which it reports errors. */
+const openParams = { spec: '', settings: '', engine: 'engine' }
+
+/**
+ * Converts or rejects what is not plain data. Otherwise the leader would see the caller's own objects, while other peers send
+ * whatever the encoding makes of them: null for a function, and an empty object for a promise.
+ */
+function withPlainData<Params>(params: Params): Params {
+  const plain: Record<string, unknown> = { ...(params as object) }
+  for (const [name, path] of Object.entries(openParams)) if (name in plain) plain[name] = plainData(plain[name], path)
+  if (Array.isArray(plain.specs)) plain.specs = plain.specs.map((spec) => plainData(spec, ''))
+  return plain as Params
 }
 
 /** A refusal or an abort names only the internal method, so this names the call that the user made. */
@@ -144,13 +159,8 @@ export const readOnlyKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale',
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkFollowOptions(call: string, o: FollowOptions | undefined): void {
-  rejectUnknownOptions(call, o, ['signal', 'deadlineMs', 'timeoutMs', 'monitorMs'], sharedOptions)
-  checkLongDeadline(call, followDeadlineOf(o))
-}
-
-/** Programs for earlier releases may pass 0 or Infinity, which select the default. */
-function followDeadlineOf(o: FollowOptions | undefined): number | undefined {
-  return o?.deadlineMs === 0 || o?.deadlineMs === Number.POSITIVE_INFINITY ? undefined : o?.deadlineMs
+  rejectUnknownOptions(call, o, ['signal', 'deadlineMs', 'monitorMs'], sharedOptions)
+  checkLongDeadline(call, o?.deadlineMs)
 }
 
 /** The deadline of a wait has no upper limit. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

@@ -54,7 +54,7 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClien
       )
     },
     follow(goals, o) {
-      warnings.bareNumber('follow', o, 'timeoutMs')
+      warnings.bareNumber('follow', o, 'deadlineMs')
       checkFollowOptions('follow', o)
       for (const goal of goals)
         rejectUnknownOptions('follow', goal, [

@@ -1,4 +1,4 @@
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { defaultDrainTimeoutMs } from '../../model/tasks/rollout.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
@@ -11,13 +11,7 @@ export async function requestDrain(caller: ControlCaller, ref: string, o: DrainC
   const head = headOf('nodes.drain', o, ['wait', 'timeoutMs', 'moveVolumes', 'onProgress'])
   const params = readParams('nodes.availability', { ref, availability: 'drain' })
   const holdMs = holdMsOf(o ?? {})
-  try {
-    return await caller.call('nodes.availability', { ...params, ...(holdMs !== undefined && { holdMs }) }, head)
-  } catch (error) {
-    // An older manager rejects `holdMs`. Unless the caller set `timeoutMs` explicitly, retry without it.
-    if (holdMs === undefined || o?.timeoutMs !== undefined || !isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) throw error
-    return await caller.call('nodes.availability', params, head)
-  }
+  return await caller.call('nodes.availability', { ...params, ...(holdMs !== undefined && { holdMs }) }, head)
 }
 
 /** How long the drain lets tasks keep running that no other node can take. Undefined means that they are stopped at once. */

@@ -14,7 +14,10 @@ export function namespacesOver(calls: ClientCalls): Namespaces {
     async create(spec, o) {
       rejectUnknownOptions('namespaces.create', spec, ['name', 'adopt', ...settingKeys], readOnlyKeys)
       const { name, labels = {}, adopt, ...settings } = spec
-      return await call('namespaces.create', { name, labels, settings, ...(adopt !== undefined && { adopt }) }, o)
+      const params = { name, labels, settings, ...(adopt !== undefined && { adopt }) }
+      const { warning, ...created } = await call('namespaces.create', params, o)
+      if (warning !== undefined) calls.warnings.ofResult(warning, 'namespace', o)
+      return created
     },
     get: (name, o) => call('namespaces.get', { name }, o),
     list: async (filter = {}, o) => await call('namespaces.list', ...byFilter('namespaces.list', filter, o)),

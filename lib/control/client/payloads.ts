@@ -2,9 +2,8 @@
 
 import { toBytes } from '../../base/bytes.js'
 import { copyInput } from '../../base/copy.js'
-import { SkeinError } from '../../base/errors.js'
 import { checkPayload, type PayloadKind } from '../../model/data/payload.js'
-import { rejectUnknownOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import type { PayloadSpec } from '../../protocol/contract/data/payloads.js'
@@ -15,13 +14,7 @@ export function payloadsOver({ call }: ClientCalls): Pick<Cluster, 'secrets' | '
     secrets: {
       create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),
       get: (ref, o) => call('secrets.get', { ref }, o),
-      async matches(ref, data, o) {
-        const response: unknown = await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o)
-        if (typeof response === 'boolean') return response
-        // Without a quorum, a manager of release 0.4.0 answers `{ stale: true }`, which a caller would take for a match.
-        const message = 'secrets.matches refused: the manager has no quorum. Bring managers back'
-        throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, (await call('status', {}, withoutRequestId(o))).quorum)
-      },
+      matches: async (ref, data, o) => await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o),
       list: async (filter = {}, o) => await call('secrets.list', ...byFilter('secrets.list', filter, o)),
       async update(ref, change, o) {
         rejectUnknownOptions('secrets.update', change, ['labels'], [...readOnlyKeys, 'name', 'data', 'note'])

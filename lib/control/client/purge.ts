@@ -22,7 +22,7 @@ export function removalsOver(calls: ClientCalls): Pick<Namespaces, 'contents' | 
     const more = { own: ['purge', 'wait'], name: 'namespaces.remove' }
     rejectNonBooleans(more.name, { purge, wait })
     if (!purge) return await call('namespaces.remove', { name }, o, more).then(() => (purge === undefined ? undefined : []))
-    const contents = await call('namespaces.purge', { name }, o, more).catch(rejectOlderManager)
+    const contents = await call('namespaces.purge', { name }, o, more)
     while (wait && (await isPurging(calls, name, signalOf(o)))) {
       if (clock.now() - beganMs >= deadlineMs) throw await unfinished(calls, name, deadlineMs)
       await pause(clock, pollMs, o?.signal)
@@ -30,7 +30,7 @@ export function removalsOver(calls: ClientCalls): Pick<Namespaces, 'contents' | 
     return contents
   }
   return {
-    contents: (name, o) => call('namespaces.contents', { name }, o).catch(rejectOlderManager),
+    contents: (name, o) => call('namespaces.contents', { name }, o),
     remove: remove as Namespaces['remove'],
   }
 }
@@ -52,10 +52,4 @@ async function unfinished({ call }: ClientCalls, name: string, timeoutMs: number
   const list = left.length === 0 ? '' : ` (${left.map((each) => contentLine(each, 5)).join('; ')})`
   const message = `namespace ${name} is not gone yet${list}; the purge continues in the background; if a node is down, bring it back or remove it with skein node rm --force`
   return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'purge', timeoutMs })
-}
-
-function rejectOlderManager(cause: unknown): never {
-  if (!isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) throw cause
-  const message = 'a purge needs feature level 6, and a manager runs an earlier release; see skein level show'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
 }

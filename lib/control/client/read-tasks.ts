@@ -1,9 +1,9 @@
-/** Reads task lists of any length page by page, or in one response if the manager does not support paging. */
+/** Reads task lists of any length page by page. */
 
 import { isSkeinError } from '../../base/errors.js'
 import { instantReports, type NodeReports, type ObservationGap } from '../../model/tasks/reports.js'
 import type { CallHead } from '../../protocol/contract/call.js'
-import type { ControlCaller, MethodParams, MethodResult } from '../../protocol/contract/control.js'
+import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
 import type { List } from '../../protocol/contract/objects.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 
@@ -19,14 +19,8 @@ export interface TaskListing extends List<Task> {
 /**
  * Returns all matching tasks, ordered by service name, slot and newest attempt first. A change between two pages may be missing.
  * A watch from the returned `version` delivers such changes.
- * @param unpaged the filter to use if the manager does not support paging
  */
-export async function readTasks(
-  caller: ControlCaller,
-  filter: Filter,
-  head: () => CallHead,
-  unpaged: Filter = filter,
-): Promise<TaskListing> {
+export async function readTasks(caller: ControlCaller, filter: Filter, head: () => CallHead): Promise<TaskListing> {
   const pages: (readonly Task[])[] = []
   let version: number | undefined
   let isStale = false
@@ -39,8 +33,7 @@ export async function readTasks(
     gapsOn: () => gaps,
   }
   for (let after = ''; ; ) {
-    const page = await pageAfter(caller, filter, after, head())
-    if (page === undefined) return { ...(await caller.call('tasks.list', unpaged, head())), atMs: undefined, reports }
+    const page = await caller.call('tasks.list', { ...filter, after }, head())
     pages.push(page.items)
     // A later page's time says nothing about the tasks of an earlier page.
     for (const [node, atMs] of page.reportedUntilMs ?? []) if (!reportedUntilMs.has(node)) reportedUntilMs.set(node, atMs)
@@ -59,8 +52,7 @@ export async function readTasksOfRemoved(
   head: () => CallHead,
 ): Promise<Pick<TaskListing, 'items' | 'stale'>> {
   try {
-    // A manager without paging cannot filter by a removed service, so the fallback lists all tasks.
-    const { items, stale } = await readTasks(caller, { service }, head, {})
+    const { items, stale } = await readTasks(caller, { service }, head)
     return { items: items.filter((task) => isOf(task, service) && task.desired === 'remove'), stale }
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return { items: [], stale: false }
@@ -70,19 +62,4 @@ export async function readTasksOfRemoved(
 
 function isOf(task: Task, service: string): boolean {
   return task.service === service || task.serviceName === service
-}
-
-/** Returns undefined if the manager runs release 0.1.0, which has no paging. */
-async function pageAfter(
-  caller: ControlCaller,
-  filter: Filter,
-  after: string,
-  head: CallHead,
-): Promise<MethodResult<'tasks.list'> | undefined> {
-  try {
-    return await caller.call('tasks.list', { ...filter, after }, head)
-  } catch (error) {
-    if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return undefined
-    throw error
-  }
 }

@@ -162,8 +162,15 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     rollback: (ref, o) =>
       writeAndWait(o, async () => {
         warnings.bareNumber('services.rollback', o, 'to')
-        const params = { ref: refOf(ref), ...(o?.to !== undefined && { to: o.to }) }
-        const service = await call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
+        const params = {
+          ref: refOf(ref),
+          ...(o?.to !== undefined && { to: o.to }),
+          ...(o?.revertAccessRules && { revertAccessRules: o.revertAccessRules }),
+        }
+        const service = await call('rollouts.rollback', params, o, {
+          own: ['wait', 'to', 'revertAccessRules'],
+          name: 'services.rollback',
+        })
         passWarnings(o, 'network', service.rollout)
         return service
       }),
@@ -216,7 +223,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}, ...extra) {
-      warnings.bareNumber('services.converge', o, 'timeoutMs', extra)
+      warnings.bareNumber('services.converge', o, 'deadlineMs', extra)
       checkFollowOptions('services.converge', o)
       const steps = progressOf(calls.follow([{ type: 'converged', service: refOf(ref) }], o))
       const warning = 'await services.converge() does not wait; iterate it with `for await`, or use services.wait()'

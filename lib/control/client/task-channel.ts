@@ -79,14 +79,9 @@ function leaderOf(call: ClientCalls['call'], signal: AbortSignal | undefined): P
 async function explainError(
   call: ClientCalls['call'],
   cause: unknown,
-  { name, ref, request, signal }: ChannelOptions,
+  { ref, request, signal }: ChannelOptions,
   leader: Promise<string | undefined> | undefined,
 ): Promise<unknown> {
-  // The request was checked here, so only a manager that does not know its type refuses it.
-  if (isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') && request.type !== 'exec' && leader === undefined) {
-    const message = `${name} needs feature level 8, and a manager runs an earlier release; see skein level show`
-    return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
-  }
   const before = retryClassOf(cause) && (await leader)
   if (before === undefined) return cause
   // Only a leader answers this call, so it waits for an election.

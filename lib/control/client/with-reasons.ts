@@ -1,6 +1,6 @@
 /**
- * Normalises responses on the client, whichever release the manager runs. Every task and node gets `reason`, a machine-readable
- * explanation of its state, and `why`, the same explanation as text.
+ * Completes responses on the client. Every task and node gets `reason`, a machine-readable explanation of its state, and `why`,
+ * the same explanation as text. A stored task may have only one of them.
  */
 
 import { copyResult } from '../../base/copy.js'

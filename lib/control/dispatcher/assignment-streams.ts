@@ -13,7 +13,6 @@ import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { BudgetSource } from './budget-source.js'
 import { CatalogSource } from './catalog-source.js'
 import { RetentionSource } from './retention-source.js'
-import type { ReusedIds } from './reused-ids.js'
 
 export interface StreamDeps {
   readonly store: Pick<Store, 'view'> & Partial<Pick<Store, 'onWrite'>>
@@ -40,7 +39,6 @@ const catalogBatchMs = 25
 export class AssignmentStreams {
   readonly catalog = new CatalogSource((id) => this.#deps.openSecret?.(id))
   readonly #deps: StreamDeps
-  readonly #reusedIds: ReusedIds
   /** Aborts when the term ends. */
   readonly #ending: AbortSignal
   readonly #streams = new Map<string, Stream>()
@@ -52,9 +50,8 @@ export class AssignmentStreams {
   #followsPorts = false
   readonly #cleanups: (() => void)[] = []
 
-  constructor(deps: StreamDeps, reusedIds: ReusedIds, ending: AbortSignal) {
+  constructor(deps: StreamDeps, ending: AbortSignal) {
     this.#deps = deps
-    this.#reusedIds = reusedIds
     this.#ending = ending
   }
 
@@ -85,9 +82,8 @@ export class AssignmentStreams {
     requireSession: () => void,
   ): AsyncGenerator<Assignments, void, void> {
     requireSession()
-    const isWithheld = (task: string): boolean => this.#reusedIds.isWithheld(node, task)
     const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#deps.store.view(), node)]
-    const feed = new AssignmentFeed(node, this.#deps.openSecret, this.catalog.reader(), budgets, isWithheld, retention)
+    const feed = new AssignmentFeed(node, this.#deps.openSecret, this.catalog.reader(), budgets, retention)
     const stream: Stream = { session, feed, woken: deferred(), changed: new Set() }
     this.wake(node)
     this.#streams.set(node, stream)
@@ -107,17 +103,6 @@ export class AssignmentStreams {
       signal.removeEventListener('abort', onAbort)
       if (this.#streams.get(node) === stream) this.#streams.delete(node)
     }
-  }
-
-  /**
-   * Sends the tasks that were withheld because the worker might have older tasks with the same ids. A heartbeat after the full
-   * task list shows that the worker has received that list.
-   */
-  sendWithheldTasks(node: string, session: string): void {
-    const stream = this.#streams.get(node)
-    if (stream?.session !== session || !this.#reusedIds.clear(node)) return
-    for (const task of this.#deps.store.view().tasksOfNode(node)) stream.changed.add(taskId(task))
-    this.wake(node)
   }
 
   /** Wakes the streams of the nodes that the changes concern. */
@@ -199,5 +184,7 @@ export class AssignmentStreams {
 function concernsManagers(change: Extract<RecordChange, { kind: 'node' }>): boolean {
   const next = change.type === 'set' ? change.object : undefined
   if (change.was?.role !== 'manager' && next?.role !== 'manager') return false
-  return change.was?.role !== next?.role || change.was?.address !== next?.address
+  // A stopped standby is left out of the list until it returns.
+  const hasReturned = change.was?.state === 'down' && next?.state !== 'down'
+  return hasReturned || change.was?.role !== next?.role || change.was?.address !== next?.address
 }

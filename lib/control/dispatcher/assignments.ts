@@ -8,7 +8,6 @@
 
 import { assert } from '../../base/assert.js'
 import { sumBy } from '../../base/values/sum.js'
-import { supports } from '../../model/capabilities.js'
 import type { PayloadKind } from '../../model/data/payload.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
@@ -49,8 +48,6 @@ export class AssignmentFeed {
   readonly #configs = new PayloadFeed()
   /** Each service's `availability.minRunning`, for drivers whose tasks another system may evict. */
   readonly #budgets: () => readonly ServiceBudget[]
-  /** True for a task that must not be sent yet, because the worker may still have an older task with the same id. */
-  readonly #isWithheld: (task: string) => boolean
   /** Changes to the list of stopped containers that the worker must keep for reuse. */
   readonly #nextRetention: () => RetentionUpdate | undefined
   #budgetsSent: readonly ServiceBudget[] = []
@@ -67,11 +64,9 @@ export class AssignmentFeed {
     open: OpenSecret = () => undefined,
     nextCatalogUpdate = (): CatalogUpdate | undefined => undefined,
     budgets = (): readonly ServiceBudget[] => [],
-    isWithheld = (_task: string): boolean => false,
     nextRetention = (): RetentionUpdate | undefined => undefined,
   ) {
     this.#nextRetention = nextRetention
-    this.#isWithheld = isWithheld
     this.#budgets = budgets
     this.#node = node
     this.#decryptSecret = open
@@ -88,7 +83,7 @@ export class AssignmentFeed {
     this.#routedSent = 'null'
     this.#sequence = 1
     const specs: Specs = new Map()
-    const assigned = [...view.tasksOfNode(this.#node)].filter((task) => !this.#isWithheld(taskId(task)))
+    const assigned = [...view.tasksOfNode(this.#node)]
     const set = assigned.map((task) => this.#toAssignedTask(view, task, specs))
     const updates = {
       ...this.#payloadUpdates(view),
@@ -97,8 +92,8 @@ export class AssignmentFeed {
       ...this.#retentionUpdate(),
       ...this.#routedUpdate(view),
     }
-    // From feature level 7, all namespace ids are sent, so that the worker can delete the logs of removed namespaces.
-    const namespaces = supports(view.cluster, 'namespaceLogs') && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
+    // With all namespace ids, the worker can delete the logs of removed namespaces.
+    const namespaces = Array.from(view.namespaces(), ({ id }) => id)
     return {
       type: 'complete',
       appliesTo: 0,
@@ -107,7 +102,7 @@ export class AssignmentFeed {
       checksSpecs: true,
       remove: [],
       ...updates,
-      ...namespaces,
+      namespaces,
       managers,
     }
   }
@@ -122,7 +117,6 @@ export class AssignmentFeed {
     const remove: string[] = []
     const specs: Specs = new Map()
     for (const id of changed) {
-      if (this.#isWithheld(id)) continue
       const task = view.taskById(id)
       if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#toAssignedTask(view, task, specs))
       if (task === undefined && this.#sent.has(id)) remove.push(id)
@@ -265,7 +259,7 @@ function withEngineNetworks(view: StoreView, task: AssignedTask['spec']): Assign
   return { ...task, networks }
 }
 
-/** Passes a scheduled job's due time as an ordinary environment variable, so that workers of every release support it. */
+/** Passes a scheduled job's due time as an ordinary environment variable. */
 function withScheduledTime(view: StoreView, { service, specVersion }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
   const forMs = view.service(service)?.runs?.find((run) => run.specVersion === specVersion)?.scheduledForMs
   return forMs === undefined ? spec : { ...spec, env: { ...spec.env, SKEIN_SCHEDULED_FOR: new Date(forMs).toISOString() } }

@@ -7,6 +7,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { supports } from '../../model/capabilities.js'
+import { softwareOf } from '../../model/level.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -17,13 +19,14 @@ import { stackLabel } from '../../model/stacks/stack-label.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
 import { isTerminal, type Task, taskId, taskStateRank } from '../../model/tasks/task.js'
 import { fillTemplates } from '../../model/tasks/task-templates.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/traffic/catalog.js'
+import { envPortOf } from '../../model/traffic/port.js'
 import type { Endpoint } from '../../protocol/contract/networks.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import type { RecordChange } from '../../protocol/store/watch/changes.js'
 import type { OpenSecret } from './assignments.js'
 import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
-import { standInId, withGuardsHidden } from './legacy/guarded-routes.js'
 import { RouteEntries } from './route-entries.js'
 import { routedEntryOf } from './routed-plans.js'
 
@@ -34,6 +37,8 @@ export class CatalogSource {
   readonly #services = new Map<string, CatalogService>()
   readonly #tasks = new Map<string, CatalogTask>()
   readonly #routes = new RouteEntries()
+  /** The nodes of 0.10.0 that are up. Their proxies do not know `envPort`, so such services are left out while there are any. */
+  readonly #oldNodes = new Set<string>()
   /** The ids of the latest changes, oldest first. The last one made `#version`. */
   #journal: string[] = []
   #version = 0
@@ -44,6 +49,7 @@ export class CatalogSource {
   }
 
   begin(view: StoreView): void {
+    for (const { id } of view.nodes()) this.#readNode(view, id)
     for (const id of this.#routes.update(
       view,
       Array.from(view.services(), (service) => service.id),
@@ -56,12 +62,16 @@ export class CatalogSource {
     const before = this.#version
     const written = new Map<string, Service | undefined>()
     const withChangedTasks = new Set<string>()
+    const hadOldNodes = this.#oldNodes.size > 0
     for (const change of changes) {
+      if (change.kind === 'node') this.#readNode(view, (change.type === 'set' ? change.object : change.was).id)
       if (change.kind === 'task') withChangedTasks.add((change.type === 'set' ? change.object : change.was).service)
       if (change.kind !== 'service') continue
       const { id } = change.type === 'set' ? change.object : change.was
       if (!written.has(id)) written.set(id, change.was)
     }
+    if (hadOldNodes !== this.#oldNodes.size > 0)
+      for (const service of view.services()) if (!written.has(service.id)) written.set(service.id, service)
     for (const id of this.#routes.update(view, written.keys(), withChangedTasks))
       this.#readService(view, id, written.has(id) ? written.get(id) : view.service(id))
     if (this.#services.size + this.#tasks.size === 0) return this.#version > before
@@ -76,8 +86,8 @@ export class CatalogSource {
   /** Call after a write to a namespace, which `apply` does not see. Returns whether an entry changed. */
   readNamespaces(view: StoreView): boolean {
     const before = this.#version
-    for (const { id, tenant, blocksMetadata = false } of [...this.#services.values()]) {
-      const service = tenant && view.service(id)
+    for (const { id, namespace, blocksMetadata = false } of [...this.#services.values()]) {
+      const service = namespace && view.service(id)
       if (service && blocksMetadata !== (view.namespace(service.namespace ?? '')?.blockMetadata ?? false))
         this.#readService(view, id, service)
     }
@@ -123,13 +133,18 @@ export class CatalogSource {
     }
   }
 
+  #readNode(view: StoreView, id: string): void {
+    const node = view.node(id)
+    const software = node?.state === 'down' ? undefined : node && softwareOf(node)
+    if (software !== undefined && !supports(software, 'envPorts')) this.#oldNodes.add(id)
+    else this.#oldNodes.delete(id)
+  }
+
   #readService(view: StoreView, id: string, was?: Service): void {
-    const [before, service, entry] = [this.#services.get(id), view.service(id), serviceEntryOf(view, id)]
-    // Older nodes ignore access rules (guards). They get a stand-in entry without tasks for such routes, and respond with 503.
-    const [sent, standIn] =
-      entry && service ? withGuardsHidden({ ...entry, ...this.#routes.entryOf(view, service, this.#decryptSecret) }) : []
+    const [before, service] = [this.#services.get(id), view.service(id)]
+    const entry = serviceEntryOf(view, id, this.#oldNodes.size > 0 ? undefined : service && envPortOfService(view, service))
+    const sent = entry && service && { ...entry, ...this.#routes.entryOf(view, service, this.#decryptSecret) }
     this.#set(this.#services, id, sent)
-    this.#set(this.#services, standInId(id), standIn)
     // The tasks' entries depend on the service's canary state and versions, so they are rebuilt when those change.
     const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(service)
     if ((before === undefined) !== (sent === undefined) || movesCanaries || !isDeepStrictEqual(before?.versions, sent?.versions))
@@ -165,23 +180,31 @@ function reachableSpecOf(view: StoreView, id: string): ResolvedServiceSpec | und
   return spec !== undefined && ((spec.ports ?? service?.served?.held) !== undefined || isContainer(spec.task)) ? spec : undefined
 }
 
-function serviceEntryOf(view: StoreView, id: string): Omit<CatalogService, 'ports'> | undefined {
-  const [service, spec] = [view.service(id), reachableSpecOf(view, id)]
+/** Apps call only the services of the `default` namespace. */
+function envPortOfService(view: StoreView, { id, specVersion, namespace }: Service): number | undefined {
+  const spec = view.spec(id, specVersion)
+  return spec === undefined || namespace !== undefined || reachableSpecOf(view, id) !== undefined
+    ? undefined
+    : envPortOf(spec.task)
+}
+
+function serviceEntryOf(view: StoreView, id: string, envPort: number | undefined): Omit<CatalogService, 'ports'> | undefined {
+  const service = view.service(id)
+  const spec = envPort === undefined ? reachableSpecOf(view, id) : service && view.spec(id, service.specVersion)
   if (spec === undefined) return undefined
   const { task, drainMs } = spec
   const { namespace, networks, container: { aliases, hostname = '' } = {} } = task
-  // A service in a namespace is sent with its id as `name`. Releases without namespaces would take its real name for a service of
-  // `default`.
-  const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
   const host = fillTemplates(hostname, { 'Service.Name': spec.name, 'Task.Slot': '#' })
   return {
     id,
-    ...names,
+    ...inNamespace(namespace),
+    ...namesOf(spec),
     ...(aliases && { aliases }),
     // Only the task's own node can fill in the other templates.
     ...(/^[-\w#]+$/.test(host) && { hostname: host.toLowerCase() }),
     ...(/^[-\w#]+(?:\.[-\w#]+)+$/.test(host) && { dottedHostname: host.toLowerCase() }),
     networks,
+    ...(envPort !== undefined && { envPort }),
     ...(namespace !== undefined && view.namespace(namespace)?.blockMetadata && { blocksMetadata: true }),
     ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),

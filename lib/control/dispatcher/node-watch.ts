@@ -3,6 +3,7 @@
  * to the store, and retries failed writes. A check runs when new evidence arrives or a timeout is due.
  */
 import type { Clock } from '../../base/clock.js'
+import { isBelowMinimum } from '../../model/level.js'
 import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -147,7 +148,9 @@ export class NodeWatch {
         if (liveness === undefined) return undefined
         // List the fields explicitly. An object spread costs as much as the whole decision, and there may be thousands of nodes.
         const { session, heardMs, silentFromMs, ended } = liveness
-        return { session, heardMs, silentFromMs, ended, member: membership?.member(node) }
+        // A refused release still answers membership's datagrams, which would keep its unreachable tasks from being replaced.
+        const isRefused = session === 'expected' && isBelowMinimum(view().node(node))
+        return { session, heardMs, silentFromMs, ended, member: isRefused ? undefined : membership?.member(node) }
       },
       settings: settings(),
       nowMs,

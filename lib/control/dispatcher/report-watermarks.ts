@@ -4,16 +4,15 @@
  *
  * A worker reports only changes, so silence proves nothing. One heartbeat proves nothing either: after a stall, the heartbeat's
  * timer fires before the worker sees that a task has exited. But a worker sends the next heartbeat only after it has received the
- * reply and has run for the interval given there. Each heartbeat therefore vouches for the time of the one before it. Workers of
- * all releases obey that interval, so the leader can schedule two heartbeats right after the end of a monitor period.
+ * reply and has run for the interval given there. Each heartbeat therefore vouches for the time of the one before it. Workers
+ * obey that interval, so the leader can schedule two heartbeats right after the end of a monitor period.
  *
- * From feature level 8, a heartbeat also lists gaps: times during which the worker could not observe a task. For the other tasks,
+ * A heartbeat also lists gaps: times during which the worker could not observe a task. For the other tasks,
  * it vouches only up to the last ping to which their drivers responded.
  */
-import { containerWaitMs } from '../../model/tasks/outliving.js'
+
 import { assumedReportAgeMs, noGaps, type ObservationGap, type ObservationGaps } from '../../model/tasks/reports.js'
 import type { ObservationReport } from '../../protocol/contract/peers/session.js'
-import type { StoreView } from '../../protocol/store/view.js'
 
 /**
  * The shortest heartbeat interval. It leaves time for a worker to report an exit, which takes up to 100 ms. Each monitor period
@@ -22,30 +21,16 @@ import type { StoreView } from '../../protocol/store/view.js'
 const intervalMinMs = 150
 /** A worker whose heartbeat is this late was stalled or is overloaded, and gets a whole period to catch up. */
 const lateMs = 500
-/** A worker waits for a lost engine before it reports that engine's tasks as failed. Its last request may take a second more. */
-const troubleMs = containerWaitMs + 1_500
 
 interface Watermark {
   untilMs: number
   /** Becomes `untilMs` once no earlier report can still be on its way into the tables. */
   vouchedMs: number
   reportsInFlight: number
-  /** Earlier heartbeats without an `ObservationReport` vouch for nothing, because the worker may not see its tasks. */
-  blindUntilMs?: number
   gaps?: ObservationGaps
   /** Since when the heartbeats have omitted each of these gaps, by task id. */
   omitted?: ReadonlyMap<string, number>
   lastReply: { readonly atMs: number; readonly periodMs: number; readonly isRegistration?: true } | undefined
-}
-
-/** True if a task seems to run on a driver that reports trouble, such as an engine that does not respond. */
-export function hasTroubledTasks(view: StoreView, node: string): boolean {
-  const statuses = view.node(node)?.description?.driverStatus ?? {}
-  if (Object.values(statuses).every(({ trouble }) => trouble === undefined)) return false
-  return [...view.tasksOfNode(node)].some(
-    ({ observed, service, specVersion }) =>
-      observed === 'running' && statuses[view.spec(service, specVersion)?.task.driver ?? '']?.trouble !== undefined,
-  )
 }
 
 /** Lives for one term. */
@@ -87,21 +72,14 @@ export class ReportWatermarks {
     this.#of(node).lastReply = { atMs: nowMs, periodMs, isRegistration: true }
   }
 
-  /** Records that the node has registered with `hasTroubledTasks`. */
-  recordDriverTrouble(node: string, nowMs: number): void {
-    this.#of(node).blindUntilMs = nowMs + troubleMs
-  }
-
   /** Records a heartbeat. Returns the period until the next one, which is at most `usualMs`. */
   beat(node: string, nowMs: number, usualMs: number, observation?: ObservationReport): number {
     const mark = this.#of(node)
-    const { lastReply, blindUntilMs = 0 } = mark
+    const { lastReply } = mark
     const isFirst = lastReply === undefined || lastReply.isRegistration === true
-    // A session's first heartbeat has not been asked for an observation. If a later one has none, the worker is of an earlier release.
+    // A session's first heartbeat has not been asked for an observation.
     if (observation !== undefined) this.#recordGaps(mark, gapsOf(observation, lastReply?.atMs ?? nowMs, nowMs), nowMs)
-    else if (!isFirst) this.#recordGaps(mark, noGaps, nowMs)
-    if (!isFirst && (observation !== undefined || lastReply.atMs >= blindUntilMs))
-      mark.vouchedMs = lastReply.atMs - (observation?.lagMs ?? 0)
+    if (!isFirst && observation !== undefined) mark.vouchedMs = lastReply.atMs - observation.lagMs
     if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
     const isLate = lastReply === undefined || nowMs > lastReply.atMs + lastReply.periodMs + lateMs
     const periodMs = isLate ? usualMs : Math.min(usualMs, this.#dueInMs(node, nowMs))

@@ -4,8 +4,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { supports } from '../../model/capabilities.js'
-import { findLevel } from '../../model/level.js'
 import type { ContainerRetention, RetentionUpdate } from '../../model/stacks/container-reuse.js'
 import type { RecordChange } from '../../protocol/store/index.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -22,23 +20,15 @@ export class RetentionSource {
   /** Oldest first. */
   #dropped: readonly string[] = []
   #revision = 0
-  #isEnabled = false
 
-  /**
-   * Enables retention as soon as the feature level is able to rise, before it actually has. After an upgrade and a reboot, the
-   * first assignments decide what happens to the old containers.
-   */
   begin(view: StoreView): void {
-    this.#isEnabled =
-      supports(view.cluster, 'containerReuse') || supports(findLevel(view.cluster, view.nodes()), 'containerReuse')
-    if (this.#isEnabled) for (const { id } of view.services()) this.#refresh(view, id)
+    for (const { id } of view.services()) this.#refresh(view, id)
   }
 
   /** Returns whether the workers need an update. */
   apply(view: StoreView, changes: readonly RecordChange[]): boolean {
     const before = this.#revision
-    if (this.#isEnabled) for (const id of this.#servicesIn(changes)) this.#refresh(view, id)
-    else if (changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) this.begin(view)
+    for (const id of this.#servicesIn(changes)) this.#refresh(view, id)
     return this.#revision !== before
   }
 

@@ -5,7 +5,6 @@
  */
 
 import { parseHostPort } from '../../base/host-port.js'
-import { supports } from '../../model/capabilities.js'
 import type { Node } from '../../model/nodes/node.js'
 import { type AddressBlock, blockRange, isActive } from '../../model/routed/allocate.js'
 import { defaultHostname } from '../../model/routed/hostname.js'
@@ -49,7 +48,7 @@ export function routedPlanOf(view: StoreView, id: string): RoutedPlan | undefine
       view,
       onNetworksOf(owned).filter((block) => block.node !== id && isActive(block)),
     ),
-    ...(supports(view.cluster, 'routedMtus') && { probesSizes: true }),
+    probesSizes: true,
     ...(record && { recorded: record.report }),
   }
 }

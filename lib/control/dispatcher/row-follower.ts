@@ -15,11 +15,6 @@ export interface RowFollowerDeps {
   readonly rows: GossipTableView<TaskStatusRow>
   readonly clock: Clock
   view(): StoreView
-  /**
-   * True if the node may have had an earlier task with the same id. Gossip about such a task is ignored, and only the node's
-   * session reports its state.
-   */
-  isDoubtful?(node: string, task: string): boolean
   /** Resolves when the updates are committed. */
   record(updates: readonly TaskObservation[]): Promise<void>
 }
@@ -32,14 +27,8 @@ const retryMs = 1_000
  * Workers report the same states over their sessions. The first report is recorded, and the duplicate changes nothing.
  */
 export async function followRows(deps: RowFollowerDeps, signal: AbortSignal): Promise<void> {
-  const { rows, clock, view, record, isDoubtful } = deps
-  const read = (some: Iterable<ObservedRow>): Promise<void> =>
-    record(
-      findInRows(
-        [...some].filter(({ owner, key }) => !isDoubtful?.(owner, key)),
-        view(),
-      ),
-    )
+  const { rows, clock, view, record } = deps
+  const read = (some: Iterable<ObservedRow>): Promise<void> => record(findInRows(some, view()))
   while (!signal.aborted) {
     const over = new AbortController()
     const changes = rows.watch(anySignal([signal, over.signal]))[Symbol.asyncIterator]()

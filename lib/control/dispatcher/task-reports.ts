@@ -1,19 +1,17 @@
 /** Decides which of the task states that a worker reports are recorded. Pure. */
 
 import { SkeinError } from '../../base/errors.js'
-import { supports } from '../../model/capabilities.js'
 import type { TaskObservation } from '../../model/command.js'
-import { changesHealth, isDelayed } from '../../model/spec/health.js'
+import { changesHealth } from '../../model/spec/health.js'
 import { canAdvance, isOtherTask, type TaskState } from '../../model/tasks/task.js'
 import { reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
 import { storedPartOf } from '../../protocol/contract/peers/worker-rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
-import type { ReusedIds } from './reused-ids.js'
 
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
 /** Splits a worker's reports into updates to record and ids of tasks that the worker must forget. */
-export function updatesOf(view: StoreView, node: string, reports: readonly TaskReport[], reusedIds: ReusedIds) {
+export function updatesOf(view: StoreView, node: string, reports: readonly TaskReport[]) {
   const forget: string[] = []
   const updates: [number, TaskObservation][] = []
   for (const report of reports) {
@@ -30,12 +28,9 @@ export function updatesOf(view: StoreView, node: string, reports: readonly TaskR
       continue
     }
     // The worker replaces that task when it receives the assignment.
-    if (isOtherTask(task, report) || reusedIds.isWithheld(node, id)) continue
+    if (isOtherTask(task, report)) continue
     const update = { task: task.handle, ...storedPartOf(report) }
-    // Older managers would skip a change of health, and their tables would diverge.
-    const capability = isDelayed(task) || isDelayed(update) ? 'delayedStarts' : 'containers'
-    const isHealthChange = supports(view.cluster, capability) && changesHealth(task, update)
-    if (canAdvance(task.observed, state) || isHealthChange) updates.push([task.handle, update])
+    if (canAdvance(task.observed, state) || changesHealth(task, update)) updates.push([task.handle, update])
   }
   return { updates, forget }
 }

@@ -5,7 +5,6 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
-import { supports } from '../../model/capabilities.js'
 import { isNodeRejected } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
@@ -35,8 +34,7 @@ import { LateBoots } from './late-boots.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type MembershipView, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
-import { hasTroubledTasks, ReportWatermarks } from './report-watermarks.js'
-import { ReusedIds } from './reused-ids.js'
+import { ReportWatermarks } from './report-watermarks.js'
 import { followRows } from './row-follower.js'
 import { WorkerSessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
@@ -91,7 +89,6 @@ export class DispatcherTerm {
   readonly #ending = new AbortController()
   /** After a reboot of the whole cluster, records missing nodes as shut down instead of merely down. */
   readonly #lateBoots = new LateBoots()
-  readonly #reusedIds = new ReusedIds()
   #unsubscribe: (() => void) | undefined
   #following: Promise<void> = Promise.resolve()
 
@@ -114,7 +111,7 @@ export class DispatcherTerm {
       merge: (was, next) => (canAdvance(was.state, next.state) || changesHealth(was, next) ? next : was),
       propose: (updates) => this.#submit([{ op: 'tasks.observe', updates }]),
     })
-    this.#streams = new AssignmentStreams(deps, this.#reusedIds, this.#ending.signal)
+    this.#streams = new AssignmentStreams(deps, this.#ending.signal)
     this.#descriptions = new DeferredDescriptions(deps.store, this.#sessions, (status) => this.#nodes.add([[status.id, status]]))
     this.#watch = new NodeWatch({
       clock: deps.clock,
@@ -146,7 +143,6 @@ export class DispatcherTerm {
     this.#nodes.add(unheard).catch(() => {
       // The nodes then stay recorded as ready, but their silence is still detected.
     })
-    this.#reusedIds.begin(store.view())
     this.#streams.begin()
     this.#unsubscribe = store.onChange((changes) => this.#changed(changes))
     this.#watch.begin()
@@ -180,7 +176,7 @@ export class DispatcherTerm {
     // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
     this.#contacts.recordResponse(node)
     // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
-    await this.#tasks.add(updatesOf(this.#deps.store.view(), node, reports, this.#reusedIds).updates)
+    await this.#tasks.add(updatesOf(this.#deps.store.view(), node, reports).updates)
     this.#reported.add(node)
     const session = this.#sessions.register(node, clock.now())
     this.#watch.registered(node)
@@ -205,23 +201,19 @@ export class DispatcherTerm {
     }
     const heartbeatMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     this.watermarks.registered(node, this.#leaderMs(), heartbeatMs)
-    if (hasTroubledTasks(this.#deps.store.view(), node)) this.watermarks.recordDriverTrouble(node, this.#leaderMs())
     return { session, heartbeatMs, managers: this.#deps.managers() }
   }
 
   beat(node: string, session: string, agoMs = 0, observation?: ObservationReport): BeatResponse {
     this.#markAlive(node, session, agoMs)
     this.#contacts.recordResponse(node)
-    this.#streams.sendWithheldTasks(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
-    // Asks the worker to list the tasks that it could not observe. Below feature level 8 the heartbeat may pass a manager that
-    // refuses the field.
-    const wantsObservation = supports(this.#deps.store.view().cluster, 'unobservedTasks')
     const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), usualMs, observation)
-    // `fresh` makes the worker ping its drivers now, because a rollout is waiting for its report.
+    // Asks the worker to list the tasks that it could not observe. `fresh` makes it ping its drivers now, because a rollout is
+    // waiting for its report.
     const observe = this.watermarks.isAwaited(node) ? 'fresh' : 'recent'
     const ledAgoMs = this.#confirmation?.agoMs()
-    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(wantsObservation && { observe }) }
+    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), observe }
   }
 
   catalogEntry(service: string): CatalogService | undefined {
@@ -244,7 +236,7 @@ export class DispatcherTerm {
   async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
     // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
     if (!this.#sessions.hasLeft(node, session)) this.#markAlive(node, session)
-    const { updates, forget } = updatesOf(this.#deps.store.view(), node, reports, this.#reusedIds)
+    const { updates, forget } = updatesOf(this.#deps.store.view(), node, reports)
     const settle = this.watermarks.reporting(node)
     try {
       await this.#tasks.add(updates)
@@ -297,8 +289,7 @@ export class DispatcherTerm {
     if (rows === undefined) return
     const record = (updates: readonly TaskObservation[]): Promise<void> =>
       this.#tasks.add(updates.map((update) => [update.task, update] as const))
-    const isDoubtful = (node: string, task: string): boolean => this.#reusedIds.isDoubtful(node, task)
-    await followRows({ rows, clock, view: () => store.view(), record, isDoubtful }, this.#ending.signal)
+    await followRows({ rows, clock, view: () => store.view(), record }, this.#ending.signal)
   }
 
   #changed(changes: readonly RecordChange[]): void {

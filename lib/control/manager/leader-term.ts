@@ -14,20 +14,16 @@ import { stallController } from './controllers/stall-controller.js'
 import type { TermContext } from './feature.js'
 import type { FeatureDeps } from './feature-list.js'
 import type { JoinServer } from './joining/join-server.js'
-import { roleController } from './members/role-controller.js'
-import { VoterController } from './members/voter-controller.js'
+import { type MemberDeps, roleController } from './members/role-controller.js'
 import type { ManagerOptions } from './options.js'
 import { secretOpener } from './replica/secret-opener.js'
 
-export interface TermDeps extends FeatureDeps, Pick<TermContext, 'confirm'> {
+export interface TermDeps extends FeatureDeps, Pick<TermContext, 'confirm'>, Pick<MemberDeps, 'votes' | 'managerRecords'> {
   readonly options: ManagerOptions
   readonly join: JoinServer
   /** Nodes whose last link was refused or reset. */
   readonly dead: ReadonlySet<string>
   knownManagers(): readonly ManagerAddress[]
-  /** The minimum number of voters to keep when managers stop (`voterFloor`). */
-  floor(): number | undefined
-  isStopping(): boolean
   /** Stops the peer with the error, so that another manager takes over. */
   fail(error: unknown): void
 }
@@ -50,9 +46,8 @@ export class LeaderTerm {
     this.dispatcher = dispatcherOf(deps, () => this.#replan?.())
     this.reconciler = this.#newReconciler()
     const shared: TermContext = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
-    const voters = new VoterController({ ...deps, votersWanted: options.votersWanted })
     this.group = new ControllerGroup(deps, [
-      () => roleController({ ...deps, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),
+      () => roleController(deps),
       () => new PortWatch(deps).loop,
       () => new EventRecorder({ ...deps, term }).loop,
       () => levelController(deps, options.expect),

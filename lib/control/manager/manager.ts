@@ -19,6 +19,7 @@ import { ControlServer } from './api/control-server.js'
 import { writerOf } from './api/writer.js'
 import { ChangeNotifier } from './change-notifier.js'
 import { type Controller, LeadershipRunner } from './controllers/leadership.js'
+import { raiseToMinimumLevel } from './controllers/minimum-level.js'
 import { DialSurvey } from './dials/survey.js'
 import { NodeEngines } from './engines/engines.js'
 import type { FeatureHooks } from './feature.js'
@@ -33,8 +34,9 @@ import { type DepartureDeps, giveUpVote, handOver, leaveForGood, mayLoseVote } f
 import { knownManagers } from './members/known-managers.js'
 import { OwnVote } from './members/own-vote.js'
 import { checkDemotable, checkRemovable } from './members/quorum-guard.js'
-import { QuorumLossLog } from './members/quorum-loss.js'
+import { describeQuorumLoss, QuorumLossLog } from './members/quorum-loss.js'
 import { replaceLost } from './members/replace-lost.js'
+import { VoteDesk } from './members/vote-desk.js'
 import { Voters } from './members/voters.js'
 import type { FoundingRecords, ManagerOptions } from './options.js'
 import { NodeProxies } from './proxies.js'
@@ -67,6 +69,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly survey: DialSurvey
   /** Waits for this manager's Raft vote at a start, and gives it up at a stop. */
   readonly vote: OwnVote
+  /** Serves the other managers' reports of their starts and stops. */
+  readonly voteDesk: VoteDesk
   /** The objects that features, such as queues and volumes, expose to the rest of this process. */
   readonly offers: Offers
   readonly #options: ManagerOptions
@@ -132,7 +136,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       responsive: () => this.#voters.nodes([...this.#voters.reachable()]),
     })
     this.#deps = this.#newDeps()
-    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#voters.floor(), hasStandbys: options.votersWanted !== undefined })
+    this.voteDesk = new VoteDesk({ ...options, ...this.#deps, hasResigned: () => this.vote.hasResigned })
+    this.vote = new OwnVote({ ...this.#deps, desk: this.voteDesk, isPromoted: options.isPromoted })
     this.#features = featuresOf(this.#deps)
     this.offers = this.#features.offers
     this.control = new ControlServer(this.#deps, this.#features.handlers)
@@ -224,7 +229,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     await Promise.all(this.#features.all.map(async (feature) => await feature.stop?.()))
     await this.#endLeadership()
     if (next === 'never') await leaveForGood(this.#deps)
-    else await giveUpVote(this.#deps, this.#hasFailed ? undefined : this.#voters.floor())
+    else await (this.#hasFailed || !this.vote.hasResigned ? handOver : giveUpVote)(this.#deps)
     this.#stopPublishingVote()
     this.#stopWatchingNodes()
     this.keyLinks.stop()
@@ -238,8 +243,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   /** Asks to stop being a voter. Returns true if this manager leads, and is about to transfer leadership as a result. */
   resign(): boolean {
     this.vote.resign()
-    const floor = this.#options.raftDir === undefined ? 0 : this.#voters.floor()
-    return this.leading && this.vote.isStopping && floor !== undefined && mayLoseVote(this.#deps, floor)
+    return this.leading && mayLoseVote(this.#deps)
   }
 
   /** Transfers leadership if possible, and continues as a follower. Never rejects. */
@@ -385,6 +389,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       quorum: this.survey.quorum(),
       stale: leader === 0 || this.#isStopped,
       ...(isStalled(this.#options.load(this.#options.node)) && { diskStalled: true }),
+      ...(this.#voters.isOnOneDisk(leaderNode !== undefined) && { oneDisk: true }),
       level: levelOf(this.store.view().cluster),
     }
   }
@@ -392,10 +397,9 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   #notLeader(): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
     const leader = this.leaderNode()
     const address = leader === undefined ? undefined : this.managers().find(({ node }) => node === leader)?.address
-    return new SkeinError('ERR_SKEIN_NOT_LEADER', `this manager is not the leader; ask ${leader ?? 'again in a moment'}`, {
-      leader,
-      ...(address !== undefined && { address }),
-    })
+    const loss = leader === undefined && !this.#isStopped ? describeQuorumLoss(this.#voters.describe(), true) : undefined
+    const message = loss?.isLost ? loss.state : `this manager is not the leader; ask ${leader ?? 'again in a moment'}`
+    return new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader, ...(address !== undefined && { address }) })
   }
 
   #roleChanged(role: string, term: number): void {
@@ -407,15 +411,17 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     void this.#beginLeadership(term, this.#term.signal)
   }
 
-  /** Writes a new cluster's initial records, then starts the controllers. A slow disk may need several attempts. Never rejects. */
+  /** Bootstraps a new cluster or opens an old one, then starts the controllers. A slow disk may need retries. Never rejects. */
   async #beginLeadership(term: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         await this.#writeInitialRecords()
+        await raiseToMinimumLevel(this.#deps)
         if (!signal.aborted) this.#leadership.gained(term)
         return
       } catch (error) {
-        this.#options.logger.error({ error: messageOf(error) }, 'the first records could not be written')
+        if (signal.aborted) return // the next leader takes over
+        this.#options.logger.error({ error: messageOf(error) }, 'the new leader could not prepare the cluster; trying again')
         // A retry cannot fix invalid records. Fail, so that callers do not wait for a cluster that cannot start.
         if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return this.#failed.resolve(error)
         await pause(this.#options.clock, bootstrapRetryMs, signal)
@@ -447,8 +453,6 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
         join: this.#join,
         dead: this.#dead,
         knownManagers: () => this.managers(),
-        floor: () => this.#voters.floor(),
-        isStopping: () => this.vote.isStopping,
         confirm: () => this.#confirmLeadership(term),
         fail: this.#failed.resolve,
       },
@@ -491,6 +495,10 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       survey: this.survey,
       features: () => this.#features,
       control: () => this.control,
+      facts: () => this.#voters.facts(),
+      managerRecords: () => this.#voters.records(),
+      votes: { check: () => this.voteDesk.controller.check() },
+      isStopRecorded: () => this.vote.isRecorded,
       controllers: () => (this.leading ? this.#leaderTerm?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
       voters: () => ({ all: raft.status().conf.voters, responsive: this.#voters.reachable() }),

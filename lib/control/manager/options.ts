@@ -6,6 +6,7 @@ import type { Storage } from '../../base/storage/index.js'
 import type { Access } from '../../model/nodes/access.js'
 import type { DuplicatePeer } from '../../model/nodes/duplicates.js'
 import type { Availability } from '../../model/nodes/node.js'
+import type { VotingRule } from '../../model/nodes/voting.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import type { NodeLine } from '../../protocol/contract/insight/logs.js'
@@ -60,8 +61,10 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly random: Random
   readonly tickMs: number
   readonly electionTicks: number
-  /** The desired number of voters while this manager leads. Undefined means that all managers vote. */
-  readonly votersWanted: number | undefined
+  /** The option `managers`. */
+  readonly votingRule: VotingRule
+  /** True if the peer has started already, and now becomes a manager. */
+  readonly isPromoted: boolean
   /**
    * The `expect` option: the expected number of managers. While this manager leads, it overrides the number in the cluster's
    * record.
@@ -90,5 +93,5 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly duplicates?: () => readonly DuplicatePeer[]
   readonly requestDial: DialRequester
   readonly callProxy: ProxyCaller
-  readonly callTask?: ControlDeps['callTask']
+  readonly callTask: ControlDeps['callTask']
 }

@@ -112,6 +112,7 @@ export type ProblemTopic =
   | 'keeper'
   | 'rebuild'
   | 'memory'
+  | 'voting'
   | 'accessKey'
   | 'backupScript'
 export type ProblemId = ProblemTopic | `${ProblemTopic}/${string}`

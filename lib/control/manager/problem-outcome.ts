@@ -4,6 +4,8 @@
  */
 
 import { isEphemeralWorker, type Node } from '../../model/nodes/node.js'
+import { hasNodeReason } from '../../model/nodes/node-status.js'
+import { isRetiredManager } from '../../model/nodes/voting.js'
 import type { Service } from '../../model/spec/service.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { presentService } from './api/present/present.js'
@@ -40,20 +42,28 @@ export function headOf(id: string): readonly [head: string, rest: string] {
   return [head, id.slice(head.length + 1)]
 }
 
-/** A drained worker was stopped on purpose, and an ephemeral one is not expected back. */
-export function isRetired(node: Node): boolean {
-  return node.state === 'down' && node.role !== 'manager' && (node.availability === 'drain' || isEphemeralWorker(node))
+/**
+ * True for a node that is down and not expected back. A drained worker was stopped on purpose, and a node without a directory cannot
+ * return. Nor is a manager that announced its stop, once it has lost its vote.
+ */
+export function isRetired(node: Node, voterIds: readonly number[] = []): boolean {
+  if (node.role === 'manager')
+    return (
+      isRetiredManager(node, voterIds) &&
+      (node.isEphemeral === true || node.isStopping === true || hasNodeReason(node, 'stopped'))
+    )
+  return node.state === 'down' && (node.availability === 'drain' || isEphemeralWorker(node))
 }
 
 /** Calls `evaluate` only for a node that responds. */
 export function nodeOutcome(
-  { view, isSilent }: ProblemContext,
+  { view, isSilent, voterIds }: ProblemContext,
   id: string,
   evaluate: (node: Node) => ProblemOutcome,
 ): ProblemOutcome {
   const node = view.node(id)
   if (node === undefined) return closedBecause('the node was removed')
-  if (isRetired(node))
+  if (isRetired(node, voterIds))
     return closedBecause(`${node.name} is down, and ${node.availability === 'drain' ? 'drained' : 'not expected back'}`)
   return node.state === 'ready' && !isSilent(node)
     ? evaluate(node)

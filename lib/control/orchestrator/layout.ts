@@ -3,7 +3,6 @@
  * slots run steadily and need no attention. They are only counted, which keeps planning cheap for a large service.
  */
 
-import { supports } from '../../model/capabilities.js'
 import type { Task } from '../../model/tasks/task.js'
 import { unusedParkedSlots } from './autoscale/parking.js'
 import { globalSlots } from './global.js'
@@ -12,7 +11,7 @@ import type { RolloutContext } from './rollout/context.js'
 import { noneResting, type RestingSlots, surveyOf } from './rollout/resting.js'
 import { slotStateOf } from './rollout/slot-state.js'
 import { retainedSlotsOf } from './shrink.js'
-import { occupancyOf, slotAt, slotsOf } from './slots.js'
+import { slotAt, slotsOf } from './slots.js'
 import type { SlotState } from './update.js'
 
 export interface SlotLayout {
@@ -30,8 +29,6 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, SlotLayo
   const { view, service, spec } = context
   if (spec.mode.isGlobal || context.canary !== undefined) return yield* fullLayoutOf(context)
   const { resting, restless } = surveyOf(context)
-  // Updates below feature level 3 derive their progress from all slots.
-  if (!supports(view.cluster, 'rollouts') && restless.length + resting.outdatedCount > 0) return yield* fullLayoutOf(context)
   const slotStates: SlotState[] = []
   yield* inSteps(restless, (number) => {
     const slotState = slotStateOf(context, slotAt(view, service.id, number))
@@ -43,12 +40,9 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, SlotLayo
 
 /** Reads every slot. It leads to the same plan as `layoutOf`. */
 export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, SlotLayout> {
-  const { view, service, spec, nowMs } = context
-  const hasReplacements = supports(view.cluster, 'rollouts')
+  const { view, service, spec } = context
   const all: SlotState[] = []
-  yield* inSteps(slotsOf(view, service.id), (slot) =>
-    all.push(hasReplacements ? slotStateOf(context, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
-  )
+  yield* inSteps(slotsOf(view, service.id), (slot) => all.push(slotStateOf(context, slot)))
   if (spec.mode.isGlobal) return { ...globalSlots(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield emptyStep

@@ -4,7 +4,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { supports } from '../../model/capabilities.js'
 import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/spec/service.js'
 import { isServer, modeOfService } from '../../model/stacks/stack-mode.js'
 import { overdueOf } from '../../model/tasks/job-run.js'
@@ -23,8 +22,7 @@ import type { Slot } from './slots.js'
  */
 export function retryFailedOps(view: StoreView, service: string): readonly Op[] {
   const record = view.service(service)
-  // Managers at level 1 lack this operation. There, only a changed spec resets the attempts.
-  if (record === undefined || !supports(view.cluster, 'serviceRestarts')) return []
+  if (record === undefined) return []
   const ops: Op[] = hasFailuresToRetry(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
   const { phase, isDismissed } = record.rollout ?? {}
   // Dismissing a finished rollback keeps later waits from reporting it as a failure.

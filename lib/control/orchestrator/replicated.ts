@@ -6,12 +6,12 @@
  */
 
 import { earlier } from '../../base/clock.js'
-import { supports } from '../../model/capabilities.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { instantReports, withoutAssumptions } from '../../model/tasks/reports.js'
 import { isUnderWay, wasUnobserved } from '../../model/tasks/rollout.js'
+import { isSkipped } from '../../model/tasks/short-runs.js'
 import { groupOf } from '../../protocol/store/resources/routed/groups.js'
 import { portWaitOf } from '../../protocol/store/resources/service/port-wait.js'
 import { stopOf } from '../../protocol/store/resources/service/stopped.js'
@@ -21,7 +21,6 @@ import { type NodeSilence, noSilence } from './fencing.js'
 import { SlotFiller } from './fill.js'
 import { planJob } from './jobs/plan-job.js'
 import { layoutOf, type SlotLayout } from './layout.js'
-import { steerWithoutRecord } from './legacy/rolling-update.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
 import { type CanaryTraffic, decideCanary, type TrafficOf } from './rollout/canary-decision.js'
 import { canariesOf } from './rollout/canary-tasks.js'
@@ -36,7 +35,7 @@ import { trialOf, trialOps } from './rollout/trial-slots.js'
 import { unobservedOps } from './rollout/unobserved.js'
 import { reportWaitOf } from './shrink.js'
 import { passesDependencies, startGateAt, startGateOf } from './start-conditions.js'
-import { planCancelled, planStarted, planStopped } from './stopping.js'
+import { planCancelled, planSkipped, planStarted, planStopped } from './stopping.js'
 import { TaskRanking } from './stops/task-ranking.js'
 import { TaskFreshness } from './update.js'
 
@@ -81,8 +80,7 @@ export function* planServices(
  */
 function* planDependenciesMet(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
-  if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || !supports(view.cluster, 'migrationSteps'))
-    return
+  if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped) return
   const { specVersion } = service
   const spec = view.spec(id, specVersion)
   if (spec !== undefined && passesDependencies(view, service, spec))
@@ -106,6 +104,7 @@ export function* planService(
   if (stopOf(view, service) !== undefined) return yield* planStopped(view, service)
   if (cancellationOf(service) !== undefined) return yield* planCancelled(view, service, spec, nowMs)
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
+  if (isSkipped(service)) return yield* planSkipped(view, service, spec, nowMs)
   const { reports: allReports = instantReports } = silence
   // A new leader assumes that nodes had reported until shortly before its term, unless an outage has hidden this version's tasks.
   const reports = wasUnobserved(service) ? withoutAssumptions(allReports) : allReports
@@ -128,11 +127,7 @@ export function* planService(
   // The trial names the slots that try an update's new version until it has succeeded in one.
   const context = { ...baseContext, trial: yield* trialOf(baseContext) }
   const layout = yield* readLayout(context)
-  const {
-    moves,
-    decision,
-    surplus = [],
-  } = supports(view.cluster, 'rollouts') ? yield* steer(context, layout, silence, traffic) : steerWithoutRecord(context, layout)
+  const { moves, decision, surplus = [] } = yield* steer(context, layout, silence, traffic)
   const filler = new SlotFiller(context, silence, moves)
   for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
   yield* inSteps(layout.slotStates, (slotState) => filler.fill(slotState))

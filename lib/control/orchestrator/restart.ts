@@ -8,7 +8,7 @@ import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
 import { endedByNodeDeathOrStop, endedByOwnFault, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
-import { defaultDrainMs, isReachable } from '../../model/traffic/port.js'
+import { defaultDrainMs, envPortOf, isReachable } from '../../model/traffic/port.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { drainsOutsideSlot } from './draining.js'
@@ -192,8 +192,9 @@ export function stoppedByMs(view: StoreView, task: Task, sinceMs: number): numbe
   // An unplaced predecessor is about to be shut down and will never run.
   if (isOver(task) || nodeIsGone(view, task) || task.node === undefined) return Number.NEGATIVE_INFINITY
   const template = view.spec(task.service, task.specVersion)?.task
-  // A worker of an earlier release waits for the default time, whatever the service sets.
+  // A worker waits for the default time if the service is not in its catalog.
   const drainMs = Math.max(defaultDrainMs, view.service(task.service)?.spec.drainMs ?? 0)
-  const stopMs = (template?.stopGraceMs ?? 0) + (isReachable(template ?? {}) ? drainMs : 0)
+  const isDrained = template !== undefined && (isReachable(template) || envPortOf(template) !== undefined)
+  const stopMs = (template?.stopGraceMs ?? 0) + (isDrained ? drainMs : 0)
   return Math.max(sinceMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopMs + killTimeMs)
 }

@@ -3,7 +3,6 @@
  * The leader stores it in the service's record whenever it changes.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { supports } from '../../model/capabilities.js'
 import { amountOf } from '../../model/nodes/generic.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Shortage } from '../../model/tasks/shortage.js'
@@ -29,7 +28,7 @@ export interface ShortagePlan {
 export function planShortages(view: StoreView, nowMs: number, hasNoNode: (task: Task) => boolean): ShortagePlan {
   const ops: Op[] = []
   let isOpen = false
-  for (const service of supports(view.cluster, 'shortages') ? view.services() : []) {
+  for (const service of view.services()) {
     const { id } = service
     if (service.shortage === undefined && view.taskCounts(id).pendingCount === 0) continue
     // While a large service starts, thousands of tasks only wait for their turn.

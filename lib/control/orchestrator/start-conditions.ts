@@ -12,8 +12,8 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Release } from '../../model/stacks/release.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
-import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
-import { lastSuccessIn } from '../../model/tasks/short-runs.js'
+import { hasEnded, isProven, isUnderWay, restoresGood } from '../../model/tasks/rollout.js'
+import { isSkipped, lastSuccessIn } from '../../model/tasks/short-runs.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskFailureText, taskReason, taskText } from '../../model/tasks/task-status.js'
 import { releaseBehind, releaseWriting } from '../../protocol/store/resources/service/migrations.js'
@@ -21,7 +21,7 @@ import type { StoreView } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
-import { isSkipped, outcomeOf, runOf, type ServiceRun } from './jobs/run.js'
+import { outcomeOf, runOf, type ServiceRun } from './jobs/run.js'
 import { isSameProgram } from './program.js'
 import { hasRunPeriodically } from './rollout/completed-runs.js'
 import { policyOf } from './rollout/policy.js'
@@ -39,7 +39,7 @@ const servicesAheadMax = 64
 export function startGateOf(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): StartGate {
   const cancelled = cancellationOf(service)
   if (cancelled !== undefined) return { state: 'failed', reason: cancelled.why ?? '' }
-  // A job that a stack rollback has restored without running it waits for nothing.
+  // Work that a rollback or a restore has skipped waits for nothing.
   const own = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
   const gate = own.state === 'open' && service.starting ? resumeGate(view, service, seen) : own
   const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined
@@ -107,7 +107,7 @@ export function pendingMigrationsOf(view: StoreView, service: Service): readonly
  * out, as a deploy of one service does.
  */
 function indirectMigrationsOf(view: StoreView, service: Service): readonly Required<Dependency>[] {
-  const own = service.hasPassed || isReverted(service) ? undefined : releaseWriting(view, service)
+  const own = service.hasPassed ? undefined : releaseWriting(view, service)
   if (own === undefined || own.outcome === 'succeeded') return []
   const includes = (name: string) => own.run?.intent.services.some((each) => each.name === name && each.action !== 'leave')
   return pendingMigrationsOf(view, service).filter(
@@ -141,18 +141,11 @@ function dependenciesGate(view: StoreView, service: Service, spec: ResolvedServi
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
     const other = view.serviceByName(dependency.service, service.namespace)
     const isLost = gate.state === 'failed' || other === undefined || other.stopped !== undefined
-    // After a stack rollback (`isReverted`), a migration runs again with its older files. Many migration tools fail on a database
-    // that is newer than their files. That must not keep the bad version running.
-    const isRerun =
-      isReverted(service) && spec.mode.job === undefined && dependency.condition === 'service_completed_successfully'
     if (gate.state === 'open' || (isLost && !dependency.required)) return open
-    if (isRerun && (gate.state === 'failed' || gate.previousRunOf !== undefined)) return open
     const nearest = (gate.state === 'wait' && gate.canaryOf) || dependency.service
     const blockedBy = [nearest, ...(gate.blockedBy ?? [])]
     if (gate.state === 'failed') return { ...gate, blockedBy }
-    const { progressDeadlineMs, isDeadlineExplicit } = policyOf(view, service, spec)
-    // At its deadline a stuck rollout fails, which would return a stack rollback to the version that it is meant to replace.
-    if (isRerun) return { ...gate, blockedBy, untilMs: (service.rollout?.phaseAtMs ?? service.updatedAtMs) + progressDeadlineMs }
+    const { isDeadlineExplicit } = policyOf(view, service, spec)
     return { ...gate, blockedBy, ...(gate.previousRunOf !== undefined && isDeadlineExplicit && { isStuck: true }) }
   })
   return gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? open
@@ -179,10 +172,15 @@ export function completionGate(view: StoreView, migration: Service): StartGate {
   return conditionGate(view, migration, 'service_completed_successfully', new Map())
 }
 
+/** Whether an updated service has worked, for a release that holds back the scheduled jobs which depend on it. */
+export function dependencyUpdateGate(view: StoreView, service: Service): StartGate {
+  return service.rollout?.awaitsMember ? open : conditionGate(view, service, 'service_started', new Map())
+}
+
 /** True if the current task template already has a task, or has had one. */
 function hasStarted(view: StoreView, service: Service, spec: ResolvedServiceSpec): boolean {
-  // A rollback restores a version that has passed the gate before.
-  if (service.rollout?.rollback !== undefined) return true
+  // A good version has passed the gate before, and so has the one to which a failed update returns.
+  if (restoresGood(service) || service.rollout?.rollback?.failure !== undefined) return true
   // A sleeping service has no task that would show it.
   if (service.spec.autoscale?.min === 0 && isProven(service)) return true
   const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)
@@ -204,7 +202,17 @@ function dependencyGate(
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
   // A version that has run successfully (is proven) has worked with the tasks that run, and does not need their update.
   const isUpdated = other.rollout !== undefined && !hasEnded(other.rollout)
-  if (isUpdated && isProven(waiting) && view.runningOfService(other.id).size > 0) return open
+  // So has a scheduled job that has passed this gate before.
+  const hasRun = isProven(waiting) || (isScheduled(waiting.spec) && waiting.hasPassed)
+  if (isUpdated && hasRun && view.runningOfService(other.id).size > 0) return open
+  // Without replicas, a version meets every condition, but has not run its pre-deploy command.
+  if (
+    isScheduled(waiting.spec) &&
+    !waiting.hasPassed &&
+    other.spec.mode?.replicas === 0 &&
+    preDeployGate(view, other).state !== 'open'
+  )
+    return { state: 'wait', reason: `waits for the pre-deploy task of ${name}, which has no replicas`, isStuck: true }
   const gate = other.rollout?.awaitsMember ? open : conditionGate(view, other, condition, seen)
   const isUndone = gate.state !== 'failed' && wasRolledBackDuring(other, waiting)
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
@@ -213,6 +221,7 @@ function dependencyGate(
 /** Whether the dependency `other` meets the condition. `isStuck` marks a wait that nothing in progress will end. */
 function conditionGate(view: StoreView, other: Service, condition: Required<Dependency>['condition'], seen: Seen): StartGate {
   const { name } = other.spec
+  if (isSkipped(other) && (!other.stopped || condition === 'service_completed_successfully')) return open
   // Sorts the dependency's replicas into waiting, active, succeeded and failed, whether or not it is a job.
   const run = runOf(view, other)
   if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(view, run, condition)))
@@ -278,8 +287,11 @@ function meets(view: StoreView, run: ServiceRun, condition: Required<Dependency>
 }
 
 /** The waiting version may rely on the version of its dependency that has just failed. */
-function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service): boolean {
-  return rollout?.rollback?.failure !== undefined && waiting?.phase === 'updating' && rollout.phaseAtMs >= waiting.phaseAtMs
+function wasRolledBackDuring({ rollout }: Service, { rollout: waiting, spec, hasPassed, updatedAtMs }: Service): boolean {
+  if (rollout?.rollback?.failure === undefined) return false
+  // A scheduled job has no rollout. It is held back until its dependencies work, unless it is new or they are canaries.
+  if (isScheduled(spec)) return !hasPassed && !rollout.isDismissed && rollout.startedAtMs >= updatedAtMs
+  return waiting?.phase === 'updating' && rollout.phaseAtMs >= waiting.phaseAtMs
 }
 
 /** Such a task has no deadline, so only an operator ends its wait. */

@@ -6,6 +6,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { dependenciesOf } from '../../model/stacks/migration-order.js'
+import { isUnderWay } from '../../model/tasks/rollout.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
@@ -38,6 +39,21 @@ export function* planCancelled(
   const changes = new TaskChanges()
   for (const task of view.tasksOfService(service.id)) if (isMeantToRun(task)) changes.shutdown(task)
   yield { ops: changes.ops(service.id, service.specVersion), wakeAtMs: undefined }
+}
+
+/** A one-time service whose run a rollback or a restore has skipped gets no task, so its rollout has nothing to wait for. */
+export function* planSkipped(
+  view: StoreView,
+  service: Service,
+  spec: ResolvedServiceSpec,
+  nowMs: number,
+): Generator<PlanStep, void> {
+  yield* planCancelled(view, service, spec, nowMs)
+  const { id, rollout } = service
+  if (rollout === undefined || !isUnderWay(rollout)) return
+  const [phase, total] = [rollout.rollback ? 'rolled-back' : 'completed', Math.max(1, spec.mode.replicas)] as const
+  const step = { specVersion: rollout.specVersion, phase, done: total, total, failed: [], reason: '' }
+  yield { ops: [{ op: 'rollout.step', id, step }], wakeAtMs: undefined }
 }
 
 /**

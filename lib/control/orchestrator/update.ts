@@ -1,6 +1,5 @@
 /** Decides which of a service's tasks are outdated, and whether they can be replaced. `rollout/` decides when. */
 
-import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
@@ -9,18 +8,13 @@ import {
   breaksAffinity,
   hasCapacityFor,
   hasCapacityToReplace,
-  isInService,
-  lacksNode,
   type ResolvedAffinityRule,
   rulesForStaying,
 } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import type { Slot, SlotOccupancy } from './slots.js'
-import { endedByItself, type PlacedTask } from './task-predicates.js'
+import type { PlacedTask } from './task-predicates.js'
 import { ViewCache } from './view-cache.js'
-
-/** A slot that lost its node and finds no other within this time no longer blocks updates. */
-const searchMs = 30_000
 
 /** A slot and its state. */
 export interface SlotState {
@@ -41,13 +35,8 @@ export class TaskFreshness {
   readonly #replaceable = new Map<string, boolean>()
   readonly #rules: readonly ResolvedAffinityRule[]
   #hasCapacity: boolean | undefined
-  #full: boolean | undefined
 
-  readonly #remaining: ReadonlySet<Task> | undefined
-
-  /** @param remaining The tasks that remain after this plan. Default: all tasks. */
-  constructor(view: StoreView, service: Service, spec: ResolvedServiceSpec, remaining?: ReadonlySet<Task>) {
-    this.#remaining = remaining
+  constructor(view: StoreView, service: Service, spec: ResolvedServiceSpec) {
     this.#view = view
     this.#service = service
     this.#spec = spec
@@ -81,24 +70,13 @@ export class TaskFreshness {
     return meetsConstraints(node, constraints)
   }
 
-  /** The time until which a down slot blocks the replacement of `next`. Undefined means until the slot runs. */
-  holdsUpUntilMs({ tasks }: Slot, next: Task): number | undefined {
-    const hasUsableNode = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
-    if (!lacksNode(this.#view, tasks) && !(this.#isFull && hasUsableNode)) return undefined
-    // A slot that never had a node replaces nothing and may wait indefinitely, so it does not block.
-    if (tasks.every(({ node }) => node === undefined)) return Number.NEGATIVE_INFINITY
-    const last = tasks.at(-1)
-    if (last === undefined || last.node !== undefined) return undefined
-    return last.createdAtMs + searchMs
-  }
-
   /** False while no node could take the task's replacement. A mistyped constraint must not stop a running task. */
   canReplace(task: Task): boolean {
     if (task.node === undefined) return true
     const key = `${task.node} ${task.specVersion}`
     let can = this.#replaceable.get(key)
     if (can === undefined) {
-      const stays = (other: Task): boolean => this.isCurrent(other) && (this.#remaining?.has(other) ?? true)
+      const stays = (other: Task): boolean => this.isCurrent(other)
       this.#hasCapacity ??= hasCapacityFor(this.#view, this.#service, this.#spec, stays)
       can =
         (this.#hasCapacity && task.pinnedNode === undefined) ||
@@ -106,24 +84,6 @@ export class TaskFreshness {
       this.#replaceable.set(key, can)
     }
     return can
-  }
-
-  /** True if every eligible node has reached `maxPerNode`, so a slot without a node would wait forever. */
-  get #isFull(): boolean {
-    const { maxPerNode } = this.#spec.placement
-    this.#full ??=
-      maxPerNode > 0 && ![...this.#view.nodes()].some((node) => this.#mayServe(node) && this.#tasksOn(node.id) < maxPerNode)
-    return this.#full
-  }
-
-  #mayServe(node: Node | undefined): boolean {
-    return node !== undefined && isInService(node) && meetsConstraints(node, this.#spec.placement.constraints)
-  }
-
-  /** Whether the last attempt in the slot ran the same program and ended by itself. */
-  hasFailed({ tasks }: Slot, present: Task): boolean {
-    const last = tasks.findLast(({ generation }) => generation < present.generation)
-    return last !== undefined && endedByItself(last) && this.#isSameTemplate(last.specVersion)
   }
 
   #tasksOn(node: string): number {

@@ -9,7 +9,7 @@ import {
 } from '../../control/manager/controllers/controller.js'
 import { isOrdinary } from '../../control/manager/controllers/health.js'
 import type { NodeProxies } from '../../control/manager/proxies.js'
-import { countOp, decideCount, type ScalingHistory, scalableOf, wakeBlockerOf } from '../../control/orchestrator/index.js'
+import { countOp, decideCount, type ScalingHistory, scalableOf } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import type { NodeReports } from '../../model/tasks/reports.js'
@@ -76,11 +76,10 @@ export class Autoscaler {
     const { store, clock, usage } = this.#deps
     // `silentNode` names a node whose usage report is missing, if there is one.
     const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
-    const wakeBlocker = wakeBlockerOf(view)
     const sleepy: Service[] = []
     for (const service of services) {
       const followed = this.#followed.get(service.id) as ScalingState
-      const scalable = scalableOf(view, service, store.time.peek(), wakeBlocker, this.#deps.reports())
+      const scalable = scalableOf(view, service, store.time.peek(), this.#deps.reports())
       if (scalable === undefined) continue
       const { traffic, ...sums } = usage.of(service.id)
       const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }

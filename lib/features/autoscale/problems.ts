@@ -27,8 +27,9 @@ const blockerMessages = {
   ],
   figures: [
     'lacks the figures to scale by',
-    (name) => `skein top --service ${name} shows what is missing; fix the gauge, or upgrade the node`,
+    (name) => `skein top --service ${name} shows what is missing; fix the gauge, or the node that sends no figures`,
   ],
+  // Only an old release has stored this kind, and the autoscaler's next decision replaces it.
   sleep: ['cannot go to sleep', () => 'upgrade the nodes that run an earlier release'],
   wake: ['cannot be woken', (name) => `skein service ps ${name} says why no task runs`],
 } as const satisfies Record<ScalingObstacle['kind'], readonly [string, (name: string) => string]>

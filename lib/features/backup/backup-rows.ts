@@ -33,7 +33,7 @@ function* withDependenciesReset(rows: Iterable<StoreRow>): Generator<StoreRow> {
 }
 
 /**
- * Migrations run again after a restore, so services lose `hasPassed` and wait for them. A migration that was cancelled, timed
+ * Migrations may run again after a restore, so services lose `hasPassed` and wait for them. A migration that was cancelled, timed
  * out or failed is not expected to succeed, and must not block the services that ran without it.
  */
 function* serviceRows(services: readonly Service[]): Generator<StoreRow> {

@@ -80,15 +80,9 @@ export async function* downloadBackup(caller: ControlCaller, o: BackupOptions): 
     } catch (error) {
       // Each manager produces a different file, so a partial backup cannot be resumed elsewhere.
       const mayGoOn = !isBegun && tries < triesMax && isDisconnect(error) && !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
-      if (!mayGoOn) throw isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? ofOlderRelease(error) : error
+      if (!mayGoOn) throw error
     }
   }
   // An aborted stream ends without an error and would look complete.
   if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
-}
-
-function ofOlderRelease(cause: unknown): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  const message =
-    'backup: the manager that was asked runs release 0.1.0, which makes no backups; exchange one manager for a newer release, and ask that one: skein backup FILE --dir DIR on its machine'
-  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'release', reason: 'upgrade-required' }, { cause })
 }

@@ -12,7 +12,7 @@ const requestTimeoutMs = 15_000
 
 export async function omissionsOfFile({ call }: ClientCalls, { images, signal }: BackupOptions): Promise<readonly string[]> {
   const o = { signal, deadlineMs: requestTimeoutMs }
-  // A cluster of an older release refuses some of these calls.
+  // These calls fail without a leader, which the backup itself does not need.
   const [status, plan, stored] = await Promise.all([
     call('backups.status', {}, o).catch(() => undefined),
     call('backups.plan', {}, o).catch(() => undefined),

@@ -14,6 +14,7 @@ import type { VolumeBinding } from '../../model/data/volume.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import type { Access, NodeCertificate } from '../../model/nodes/access.js'
 import type { Node } from '../../model/nodes/node.js'
+import type { Service } from '../../model/spec/service.js'
 import type { StackRef } from '../../model/stacks/stack-node.js'
 import { applyCommand } from '../../protocol/store/apply.js'
 import type { RestoreRuleContext } from '../../protocol/store/backup-rule.js'
@@ -21,13 +22,14 @@ import type { Op } from '../../protocol/store/command.js'
 import { raisedFenceBase } from '../../protocol/store/fences.js'
 import { brokenInvariants } from '../../protocol/store/invariants.js'
 import { blobKey } from '../../protocol/store/resources/blob/rows.js'
+import { asFinished, hasFinished } from '../../protocol/store/resources/service/finished-work.js'
 import { awaitRebuild } from '../../protocol/store/resources/stack/ops.js'
 import { rowKinds, type StoreRow } from '../../protocol/store/rows.js'
 import { rejectionOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHeader } from './header.js'
 import { unlocatedPaths } from './legacy/unlocated-paths.js'
-import { byRestore, completedJobs, unawaitedOneShots } from './restore-warnings.js'
+import { withInferredWork } from './legacy/unrecorded-work.js'
 
 /** The new cluster, and the manager that bootstraps it. */
 export interface RestoringManager {
@@ -86,11 +88,22 @@ export class RestoredTables {
   readonly #index: number
   /** False for a backup from before host directories had bindings. */
   readonly #locatesPaths: boolean
+  /** False for a backup from before services recorded their finished work. */
+  readonly #recordsWork: boolean
+  readonly #skipsWork: boolean
+  /** After `finish`, the services whose finished work runs again. */
+  readonly repeated: Service[] = []
   readonly #tables = new Tables()
   readonly #nodes: Node[] = []
   #old: ClusterRecord | undefined
 
-  constructor(head: Pick<BackupHeader, 'created' | 'index' | 'level'>, founder: RestoringManager) {
+  constructor(
+    head: Pick<BackupHeader, 'created' | 'index' | 'level'>,
+    founder: RestoringManager,
+    { skipCompletedJobs = true }: { readonly skipCompletedJobs?: boolean | undefined } = {},
+  ) {
+    this.#recordsWork = supports(head, 'releaseMarks')
+    this.#skipsWork = skipCompletedJobs
     this.#locatesPaths = supports(head, 'volumeMarks')
     this.#firstManager = founder
     this.#jump = indexJump(head, founder.nowMs)
@@ -107,18 +120,17 @@ export class RestoredTables {
     if (record !== undefined) this.#tables.write({ ...row, record } as StoreRow)
   }
 
-  /**
-   * Keeps completed jobs from running again, as a stack rollback does, and stops one-shot services that probably seed a database.
-   * Call after the last row.
-   */
-  skipCompletedJobs(): void {
-    for (const job of completedJobs(this.#tables)) {
-      const reverted = { specVersion: job.specVersion, isSkipped: true }
-      this.#tables.write({ kind: 'service', key: job.id, record: { ...job, reverted } })
+  /** A backup holds no tasks, so finished work would run again unless it is skipped, as in a rollback. */
+  #settleFinishedWork(): void {
+    const [tables, { nowMs }] = [this.#tables, this.#firstManager]
+    for (const stored of [...tables.services()]) {
+      const service = this.#recordsWork ? stored : withInferredWork(tables, stored, this.#skipsWork ? nowMs : undefined)
+      const { reverted: _skip, finishedVersion: _run, restoredVersion: _restored, ...unfinished } = service
+      const skipped = { ...asFinished(service), restoredVersion: service.specVersion }
+      const settled = this.#skipsWork ? skipped : { ...unfinished, preDeployedVersion: undefined }
+      if (hasFinished(service) && !this.#skipsWork) this.repeated.push(service)
+      tables.write({ kind: 'service', key: service.id, record: hasFinished(service) ? settled : service })
     }
-    const stopped = { by: byRestore, atMs: this.#firstManager.nowMs }
-    for (const seed of unawaitedOneShots(this.#tables))
-      this.#tables.write({ kind: 'service', key: seed.id, record: { ...seed, stopped } })
   }
 
   /**
@@ -129,6 +141,7 @@ export class RestoredTables {
    */
   finish(file: string, copies: ReadonlySet<string> = new Set(), run?: BackupRunInfo): Tables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#firstManager]
+    this.#settleFinishedWork()
     for (const { isRestored: _, ...blob } of tables.blobs())
       if (copies.has(blob.file ?? ''))
         tables.write({

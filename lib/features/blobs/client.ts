@@ -1,9 +1,8 @@
 /** The client side of `Cluster.blobs`, which uploads files or bytes to the cluster. A blob is stored under its SHA-256 digest. */
 
 import { stat } from 'node:fs/promises'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
-import { levelFor } from '../../model/capabilities.js'
 import { shortDigest } from '../../model/data/blob.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -44,16 +43,9 @@ export function uploadBlobs(
   return sendBlobs((method, params) => call(method, params, step), clock, sources, o).catch(failureOf(what))
 }
 
-/**
- * Returns a `catch` handler that prefixes errors with `what`, and explains the error from a manager that is too old to support
- * blobs.
- */
+/** Returns a `catch` handler that prefixes errors with `what`. */
 export function failureOf(what: string): (cause: unknown) => never {
   return (cause) => {
-    if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {
-      const message = `${what}: this needs every manager to support feature level ${levelFor('blobs')}; upgrade the managers, then try again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
-    }
     throw cause instanceof SkeinError ? new SkeinError(cause.code, `${what}: ${cause.message}`, cause.detail, { cause }) : cause
   }
 }

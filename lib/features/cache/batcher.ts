@@ -8,7 +8,7 @@
 
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { setImmediate } from '../../base/timers.js'
@@ -18,16 +18,14 @@ import {
   batchOpsMax,
   type CacheBatch,
   type CacheOp,
-  type CacheResponse,
   type CacheResult,
   type CacheResults,
   isScan,
 } from '../../model/apps/cache.js'
-import { levelFor, supports } from '../../model/capabilities.js'
-import { busyPauseMs, type CallHead } from '../../protocol/contract/call.js'
+import { busyPauseMs } from '../../protocol/contract/call.js'
 import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 
-export type BatcherDeps = Pick<HolderDeps, 'caller' | 'clock' | 'callClock' | 'logger' | 'busy'>
+export type BatcherDeps = Pick<HolderDeps, 'caller' | 'clock' | 'callClock' | 'busy'>
 
 export interface CallLimits {
   readonly requestId: string
@@ -58,8 +56,6 @@ interface PendingOp {
  */
 const [tickMs, silentTicksMax] = [50, 5]
 const attemptMs = 5_000
-/** Listing this empty kv prefix returns the leader's confirmed state version. That works with a leader of any release. */
-const unusedPrefix = 'skein.cache-level'
 const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
 
 export class CacheBatcher {
@@ -73,7 +69,6 @@ export class CacheBatcher {
   /** Why the latest attempt failed, until one succeeds. */
   #failure: unknown
   #isDraining = false
-  #hasWarned = false
 
   constructor(deps: BatcherDeps) {
     this.#deps = deps
@@ -83,7 +78,7 @@ export class CacheBatcher {
   async send<Op extends CacheOp>(op: Op, limits: CallLimits): Promise<CacheResults[Op['op']]> {
     if (this.#waiting.length >= waitingMax.ops || this.#waitingBytes + bytesOf(op) > waitingMax.bytes) {
       await pause(this.clock, busyPauseMs)
-      if (mayMiss(op)) return null
+      if (mayMiss(op)) return null as CacheResults[Op['op']]
       const message = `cache: ${waitingMax.ops} calls or ${waitingMax.bytes} bytes are still unsent; await earlier calls first`
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'calls' })
     }
@@ -131,8 +126,11 @@ export class CacheBatcher {
     }
     for (const each of batch) each.isInDoubt = true
     try {
-      const { results, pass } = await this.#call(request)
-      this.#pass = pass === undefined ? this.#warnOfLevel() : { id: pass, receivedMs: this.clock.now() }
+      const { results, pass } = await this.#deps.caller.call('cache.batch', request, {
+        requestId: nanoid(),
+        deadlineMs: attemptMs,
+      })
+      this.#pass = { id: pass, receivedMs: this.clock.now() }
       this.#lastResponseTick = this.#tick
       this.#failure = undefined
       // The leader may stop early, as at a `set` without a valid pass; the rest is sent again. A `set` that was sent as a delete
@@ -157,40 +155,6 @@ export class CacheBatcher {
     if (this.#pass === undefined) return { ops }
     const endMs = Math.min(...batch.filter((_, at) => ops[at]?.op === 'set').map(({ limits }) => limits.endMs))
     return { ops, pass: { id: this.#pass.id, ageMsMax: Number.isFinite(endMs) ? endMs - this.#pass.receivedMs : 0 } }
-  }
-
-  async #call(request: CacheBatch): Promise<CacheResponse> {
-    const { caller } = this.#deps
-    const head = { requestId: nanoid(), deadlineMs: attemptMs }
-    try {
-      return await caller.call('cache.batch', request, head)
-    } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-      // If only a relaying worker is old, the leader may hold entries, and a delete must not appear to succeed.
-      const version = request.ops.every(mayMiss) ? 0 : (await caller.call('kv.list', { prefix: unusedPrefix }, head)).version
-      if (supports(await this.#levelSince(version, head), 'cache')) throw error
-      return { results: request.ops.map(() => null) }
-    }
-  }
-
-  /**
-   * The cluster's feature level, as of `version` or later. Any manager serves `status` from its own state, which may lag behind
-   * the leader's.
-   */
-  async #levelSince(version: number, head: CallHead): Promise<number> {
-    const endMs = this.clock.now() + attemptMs
-    while (this.clock.now() < endMs) {
-      const { level = 1, appliedIndex } = await this.#deps.caller.call('status', {}, head)
-      if (appliedIndex >= version) return level
-      await pause(this.clock, tickMs)
-    }
-    throw new SkeinError('ERR_SKEIN_TIMEOUT', 'cache: a manager is behind the leader', { what: 'cache', timeoutMs: attemptMs })
-  }
-
-  #warnOfLevel(): undefined {
-    if (this.#hasWarned) return
-    this.#hasWarned = true
-    this.#deps.logger.warn({ level: levelFor('cache') }, 'the cache stores nothing until all managers are upgraded')
   }
 
   #onTick(): void {

@@ -100,8 +100,8 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
     let cursor: KeyCursor | undefined
     do {
       const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, limitsOf('cache.keys', o))
-      for (const key of page?.keys ?? []) yield key.slice(scope.length)
-      cursor = page?.next
+      for (const key of page.keys) yield key.slice(scope.length)
+      cursor = page.next
     } while (cursor !== undefined)
   }
 
@@ -113,7 +113,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
       const [key, limits] = [scope + checkedKey('cache.set', input), limitsOf('cache.set', o, writeOptions)]
       const lifetime = { ...defaultLifetime, ...lifetimeOf('cache.set', o) }
       const value = encodeCacheValue('cache.set', data)
-      if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, limits)) === true
+      if (value !== undefined) return await send({ op: 'set', key, value, ...lifetime }, limits)
       await send({ op: 'delete', key }, limits)
       return false
     },
@@ -147,12 +147,12 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
       return (await unlessAborted(loaded, limits))() as Value
     },
     async delete(key, o) {
-      return (await send({ op: 'delete', key: scope + checkedKey('cache.delete', key) }, limitsOf('cache.delete', o))) === true
+      return await send({ op: 'delete', key: scope + checkedKey('cache.delete', key) }, limitsOf('cache.delete', o))
     },
     deleteMany: async (keys, o) => (await sendEach('delete', keys, o)).filter(Boolean).length,
     async clear(input = '', o = undefined) {
       const [prefix, limits] = [scope + checkedKey('cache.clear', input), limitsOf('cache.clear', o)]
-      for (let hasMore = true; hasMore; ) hasMore = (await send({ op: 'clear', prefix }, limits)) === true
+      for (let hasMore = true; hasMore; ) hasMore = await send({ op: 'clear', prefix }, limits)
     },
     keys: (input = '', o = undefined) => keys(input, copyInput(o)),
   }

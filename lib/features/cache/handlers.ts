@@ -7,10 +7,8 @@ import { setImmediate } from '../../base/timers.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { cacheBytesRange, isScan } from '../../model/apps/cache.js'
-import { levelFor, supports } from '../../model/capabilities.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
 import type { cacheMethods } from '../../protocol/contract/apps/cache.js'
-import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { TermCache } from './term-cache.js'
 
@@ -27,7 +25,6 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   let current: TermCache | undefined
   let scans = Promise.resolve()
   const cacheBytes = (): number => store.view().cluster?.cacheBytes ?? cacheBytesRange.usual
-  const isOn = (): boolean => supports(store.view().cluster, 'cache')
   const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
   const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
   /**
@@ -49,14 +46,10 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   return {
     'cache.batch': async (batch, { namespace, deadlineMs }) => {
       const term = deps.term()
-      // A new cluster reaches the required feature level within moments. If it does not, every result is null.
-      if (!isOn())
-        await levelReached(store, [{ what: 'cache', level: levelFor('cache') }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
       await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))
       if (batch.ops.some(isScan)) await awaitScanTick()
       if (term.aborted || !deps.leading()) throw deps.notLeader()
-      if (!isOn()) return { results: batch.ops.map(() => null) }
       const owner =
         namespace === defaultNamespace ? defaultNamespaceRef : { id: findNamespace(store.view(), namespace).id, name: namespace }
       current ??= open(term)

@@ -45,6 +45,6 @@ export class GracefulStop {
 }
 
 async function announce({ lease, work }: RunningWork): Promise<void> {
-  // Without an announcement, a kill counts as a crash. `hasHandBack` is true if the cluster supports announcements.
-  if (lease.hasHandBack) await lease.call('leases.announceStop', { lease: lease.id, work }).catch(() => undefined)
+  // Without an announcement, a kill counts as a crash.
+  await lease.call('leases.announceStop', { lease: lease.id, work }).catch(() => undefined)
 }

@@ -75,19 +75,9 @@ export class HeldLease {
     return this.#renewer.ttlMs
   }
 
-  /** True if the cluster supports handing work back, which includes announcing a graceful stop. See `LeaseResponse`. */
-  get hasHandBack(): boolean {
-    return this.#renewer.renewal.hasHandBack === true
-  }
-
-  /** True from feature level 10, at which a handler can also put its job off. */
-  get hasLastWork(): boolean {
-    return this.#renewer.renewal.hasLastWork === true
-  }
-
-  /** Asks stopping managers to keep their quorum for this process, if the cluster supports that. Never rejects. */
+  /** Asks stopping managers to keep their quorum for this process. Never rejects. */
   async expectLastWork(state: MethodParams<'leases.expectLastWork'>['state']): Promise<void> {
-    if (this.hasLastWork) await this.call('leases.expectLastWork', { lease: this.id, state }).catch(() => undefined)
+    await this.call('leases.expectLastWork', { lease: this.id, state }).catch(() => undefined)
   }
 
   /** How long ago the holder stopped trusting the lease. Negative until then. */

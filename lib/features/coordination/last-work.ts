@@ -106,8 +106,6 @@ export class LastWork {
       try {
         const lease = await this.#pool.get(defaultTerms, this.#isNeeded)
         this.#lease = lease
-        // A renewal shows when the feature level has risen.
-        while (!lease.hasLastWork && lease.isLive() && !signal.aborted) await pause(this.#deps.clock, retryMs, signal)
         await lease.expectLastWork(signal.aborted ? 'running' : 'registered')
         const ended = deferred()
         whenAborted(lease.signal, () => ended.resolve())

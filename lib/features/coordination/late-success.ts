@@ -24,5 +24,5 @@ export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.endLa
       await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 1_000 }, random), withdrawn)
       withdrawn.throwIfAborted()
     },
-  ).catch(() => undefined) // below the method's level, the work stays lost
+  ).catch(() => undefined) // refused or withdrawn, so the work stays lost
 }

@@ -20,10 +20,6 @@ export interface Renewal {
   readonly wallOffsetMs: number
   /** When the renewal was sent, if its response said that the lease has no keys. Otherwise minus infinity. */
   readonly keylessMs: number
-  /** Set if the cluster supports handing work back, which includes announcing a graceful stop. See `LeaseResponse`. */
-  readonly hasHandBack?: true
-  /** Set from feature level 10. See `LeaseResponse`. */
-  readonly hasLastWork?: true
 }
 
 export interface LeaseRenewalListener {

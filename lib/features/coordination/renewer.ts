@@ -10,7 +10,6 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import { markIgnorable } from '../../base/wire/known-fields.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
 import type { ControlCaller, MethodResult } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
@@ -69,6 +68,8 @@ class Renewer implements LeaseRenewal {
   #listener: LeaseRenewalListener | undefined
   /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
   #renewedMs: number
+  /** The renewals sent since the last one that succeeded. */
+  #unanswered = 0
   #stream: GrantStream | undefined
   /**
    * The streams opened by `follow`. They are reopened with the grant stream, because renewals detect a new leader long before
@@ -168,9 +169,9 @@ class Renewer implements LeaseRenewal {
   async #reportEnd(): Promise<void> {
     const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
-    const isExpired = this.renewal.hasHandBack && this.#leftMs() <= 0
+    const isExpired = this.#leftMs() <= 0
     await retry(
-      () => caller.call('leases.close', { lease: this.id, ...(isExpired && markIgnorable({ isExpired })) }, head),
+      () => caller.call('leases.close', { lease: this.id, ...(isExpired && { isExpired }) }, head),
       async (error) => {
         if (retryClassOf(error) === undefined) throw error
         await pause(clock, closeRetryMs, this.#stopping)
@@ -183,11 +184,13 @@ class Renewer implements LeaseRenewal {
     if (!this.isLive()) return
     const { clock, random } = this.#deps
     const sentMs = clock.now()
+    this.#unanswered++
     try {
       const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
       const response = await caller.call('leases.renew', { lease: this.id }, head)
       if (!this.isLive() || sentMs < this.#renewedMs) return
       this.#renewedMs = sentMs
+      this.#unanswered = 0
       this.renewal = this.#renewalOf(response)
       this.#listener?.renewed?.(this.renewal)
       this.#armExpiry()
@@ -196,20 +199,18 @@ class Renewer implements LeaseRenewal {
       if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
       if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) this.#lose('its namespace was removed')
       if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) this.#lose(error.message)
-      // After any other error the next renewal tries again. A manager before 0.5.0 refuses renewals along with the app's calls.
+      // After any other error the next renewal tries again. A full link has room again much sooner.
       if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return
       await pause(clock, busyRetryMs, this.signal)
       if (this.#renewedMs < firstMs && clock.now() < firstMs + this.#renewEveryMs) await this.#renew(caller, firstMs)
     }
   }
 
-  #renewalOf({ wallMs, isKeyless, hasHandBack, hasLastWork }: Omit<MethodResult<'leases.renew'>, 'sent'>): Renewal {
+  #renewalOf({ wallMs, isKeyless }: Omit<MethodResult<'leases.renew'>, 'sent'>): Renewal {
     return {
       untilMs: this.#renewedMs + trustedFraction * this.ttlMs,
       wallOffsetMs: wallMs - this.#deps.clock.now(),
       keylessMs: isKeyless ? this.#renewedMs : Number.NEGATIVE_INFINITY,
-      ...(hasHandBack && { hasHandBack }),
-      ...(hasLastWork && { hasLastWork }),
     }
   }
 
@@ -260,9 +261,11 @@ class Renewer implements LeaseRenewal {
   }
 
   #expire(): void {
-    const hint = this.#deps.isInThread
-      ? 'check the managers and the network'
-      : 'if this process was only busy, raise leaseMs or set thread: true'
+    // A busy process would not have sent several renewals.
+    const mayBeBusy = !this.#deps.isInThread && this.#unanswered < 3
+    const hint = mayBeBusy
+      ? 'if this process was only busy, raise leaseMs or set thread: true'
+      : 'the managers are unreachable or have lost their quorum; check skein status'
     this.#lose(`it was not renewed within ${this.ttlMs} ms; ${hint}`)
   }
 

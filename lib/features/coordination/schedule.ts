@@ -34,19 +34,12 @@ export function holdForSchedule(
   const { missed } = timetable
   // The grant carries the job's history: `sinceMs` is when this schedule was first registered, `repeatMs` is the scheduled time
   // of an interrupted run to repeat, and all times up to `settledMs` were started or skipped.
-  return async (runner, claim, { sinceMs, repeatMs, settledMs }) => {
+  return async (runner, claim, { sinceMs, repeatMs, settledMs = 0 }) => {
     const [{ clock }, { lease, ticket }] = [runner.deps, claim]
     /** Times up to here have been started or skipped. */
     let doneMs = Math.floor(lease.wallMs() - (clock.now() - offeredMs))
-    // A leader of an earlier release does not know which times were skipped on purpose.
-    if (missed === 'run-once' || settledMs !== undefined) doneMs = Math.min(doneMs, sinceMs ?? doneMs)
-    doneMs = Math.max(doneMs, settledMs ?? doneMs)
-    const skipped = new SkippedTimeTracker(
-      runner,
-      claim,
-      timetable,
-      settledMs === undefined ? lease.wallMs() : Math.max(doneMs, sinceMs ?? 0),
-    )
+    doneMs = Math.max(Math.min(doneMs, sinceMs ?? doneMs), settledMs)
+    const skipped = new SkippedTimeTracker(runner, claim, timetable, Math.max(doneMs, sinceMs ?? 0))
 
     const watch = async (running: AbortSignal): Promise<void> => {
       while (!running.aborted && !claim.signal.aborted) {

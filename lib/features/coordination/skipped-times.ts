@@ -76,7 +76,7 @@ export class SkippedTimeTracker {
     const [from, to] = [new Date(fromMs).toISOString(), new Date(toMs).toISOString()]
     this.#log(`skipped ${from === to ? `the time ${from}` : `the times from ${from} to ${to}`}: ${skipReasons[why]}`)
     const { lease, ticket } = this.#claim
-    await lease.call('runs.skip', { ticket, fromMs, toMs, why }).catch(() => undefined) // below level 5 only the log has it
+    await lease.call('runs.skip', { ticket, fromMs, toMs, why }).catch(() => undefined) // the log has it anyway
   }
 
   /** Logs the first, second, fourth… report of one run, so that a hung run of a fast schedule does not flood the log. */

@@ -5,6 +5,7 @@ import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { posix, resolve } from 'node:path'
 import { toBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/errors.js'
+import { decodeCommented } from '../../base/text/decode-text.js'
 import { readDockerfile } from '../../model/data/dockerfile.js'
 import { invalidSpecError } from '../../model/validate.js'
 import { IgnoreRules } from '../../runtime/files/ignore-rules.js'
@@ -36,7 +37,7 @@ const packedDockerfile = '.dockerfile.skein'
 /** Larger pieces would hold up other calls on a slow link. Smaller pieces cost more round trips. */
 const pieceBytes = 256 * 1024
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the directory or the Dockerfile is missing */
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the directory or the Dockerfile is missing, or a file is not text */
 export async function openContext({
   context,
   dockerfile = 'Dockerfile',
@@ -44,17 +45,25 @@ export async function openContext({
   args = {},
 }: ContextSource): Promise<BuildContext> {
   const tree = typeof context === 'string' ? await treeOnDisk(context) : treeInMemory(context)
-  const text = dockerfileInline ?? (await tree.read(dockerfile))
+  const text = dockerfileInline ?? (await readText(tree, dockerfile))
   if (text === undefined) throw invalidSpecError('build.dockerfile', `${tree.nameOf(dockerfile)} does not exist`, dockerfile)
-  const ignored = (await tree.read(`${dockerfile}.dockerignore`)) ?? (await tree.read('.dockerignore'))
+  const ignored = (await readText(tree, `${dockerfile}.dockerignore`)) ?? (await readText(tree, '.dockerignore'))
   const pieces = inPieces(archive(tree.entries(new IgnoreRules(ignored ?? '')), text))
   return { dockerfile: packedDockerfile, registries: readDockerfile(text, args).registries, pieces }
 }
 
 interface Tree {
   nameOf(path: string): string
-  read(path: string): Promise<string | undefined>
+  read(path: string): Promise<Uint8Array | undefined>
   entries(rules: IgnoreRules): AsyncIterable<Buffer> | Iterable<Buffer>
+}
+
+/** A misread `.dockerignore` would exclude nothing, so secrets would end up in the image. */
+async function readText(tree: Tree, path: string): Promise<string | undefined> {
+  const bytes = await tree.read(path)
+  const text = bytes && decodeCommented(bytes)
+  if (typeof text === 'object') throw invalidSpecError('build', `${tree.nameOf(path)} ${text.why}`, path)
+  return text
 }
 
 async function treeOnDisk(root: string): Promise<Tree> {
@@ -77,7 +86,7 @@ function treeInMemory(input: Files): Tree {
     headerOf({ path: Buffer.from(path).toString('latin1'), type, mode: 0o755, sizeBytes, modifiedMs: 0 })
   return {
     nameOf: (path) => path,
-    read: async (path) => files.get(posix.normalize(path))?.toString(),
+    read: async (path) => files.get(posix.normalize(path)),
     *entries(rules) {
       const directories = new Set<string>()
       for (const [path, data] of [...files].sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -95,9 +104,9 @@ function treeInMemory(input: Files): Tree {
   }
 }
 
-async function readIfAny(path: string): Promise<string | undefined> {
+async function readIfAny(path: string): Promise<Uint8Array | undefined> {
   try {
-    return await readFile(path, 'utf8')
+    return await readFile(path)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw invalidSpecError('build', `${path} cannot be read: ${messageOf(error)}`, path)

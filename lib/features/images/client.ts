@@ -3,12 +3,11 @@
  * the output. To pin an image is to resolve its tag to an exact image.
  */
 
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { notifyListener } from '../../base/user-code.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
-import { supports } from '../../model/capabilities.js'
 import { dockerHub } from '../../model/data/image.js'
 import type { SavedBuild } from '../../model/data/image-build.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -26,7 +25,6 @@ export function imagesClient(calls: ClientCalls): Pick<Cluster, 'images' | 'regi
   const { call } = calls
   return {
     images: {
-      // Managers of earlier releases do not know the method, and a spec without an image does not need it.
       async pin(spec, o) {
         if (spec.task?.image !== undefined) return await pinImage(call, spec, o)
         warnOfUnknownOptions('images.pin', o, sharedOptions)
@@ -56,12 +54,8 @@ export function imagesClient(calls: ClientCalls): Pick<Cluster, 'images' | 'regi
 }
 
 async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
-  const plain = () => call('images.pin', { spec }, o)
-  if (o?.onWarning === undefined) return await plain()
-  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o).catch((error: unknown) => {
-    if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
-    throw error
-  })
+  if (o?.onWarning === undefined) return await call('images.pin', { spec }, o)
+  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o)
   warnings.forEach(warnerOf(o, 'image'))
   return pinned
 }
@@ -91,15 +85,15 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
   const { openContext } = await import('./index.js')
   const { dockerfile, registries, pieces } = await openContext(spec)
   const step = { ...signalOf(o), deadlineMs: stepMs }
-  const { node: queried, level = 1 } = await call('status', {}, step)
+  const { node: queried } = await call('status', {}, step)
   const { nodeName, ...build } = await call(
     'builds.start',
     {
       node: queried,
       registries,
       settings: { ...settings, dockerfile } as MethodParams<'builds.start'>['settings'],
-      // If the cluster's feature level allows it, ask for the image to be kept in the built-in registry.
-      ...(supports(level, 'blobs') && { store: true }),
+      // Ask for the image to be kept in the built-in registry.
+      store: true,
     },
     step,
   )

@@ -12,7 +12,6 @@ import { idFrom } from '../../control/manager/api/object-id.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
 import { loginIdOf, loginScopeOf, parseImage, parseRegistry } from '../../model/data/image.js'
-import { nodeSupports } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { type Task, taskStateRank } from '../../model/tasks/task.js'
@@ -73,10 +72,10 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
         const credentials = credentialsFor(deps, each, namespace)
         return credentials === undefined ? [] : [[each, credentials] as const]
       })
-      const node = builderOf(engines.nodes([], undefined, owner), requested)
+      const node = builderOf(engines.nodes(), requested)
       const build = idFrom(requestId)
       const last = lastBuild(store.view(), namespace, settings.image)
-      const isStored = mayStore && !push && nodeSupports(node, 'blobs')
+      const isStored = mayStore && !push
       // `store` keeps the result in the built-in registry. `helped` lists the registries for which the node may use its
       // credential helpers.
       const order = {

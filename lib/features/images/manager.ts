@@ -1,8 +1,6 @@
-import type { SpecWrite } from '../../control/manager/feature.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { BlobHandlerDeps } from '../blobs/leader/handlers.js'
-import { rejectDropOnOlderWorker } from '../volumes/legacy/older-workers.js'
 import { imageHandlers } from './handlers.js'
 import { imageController } from './image-controller.js'
 import { findImagePin } from './pin-image.js'
@@ -16,13 +14,6 @@ export function imagesManager(deps: FeatureDeps & BlobHandlerDeps) {
   return managerFeature({
     handlers: { ...imageHandlers(deps, deps.writer), ...storedImageHandlers(deps, deps.writer) },
     controllers: [() => imageController(deps)],
-    prepareSpec: (write) => (write.spec.task.image === undefined ? undefined : pinAndCheck(deps, write)),
+    prepareSpec: ({ spec, context }) => (spec.task.image === undefined ? undefined : findImagePin(deps, spec, context)),
   })
-}
-
-/** The check needs the exact image, which the other features do not get. */
-async function pinAndCheck(deps: FeatureDeps, { service, spec, context }: SpecWrite) {
-  const pinned = await findImagePin(deps, spec, context)
-  await rejectDropOnOlderWorker(deps, deps.store.view().service(service), pinned.spec)
-  return pinned
 }

@@ -90,9 +90,8 @@ export async function findImagePin(
   if (isPinned(spec.task))
     return { spec: spec.task.localImage?.name === image ? spec : await withDigestChecked(deps, spec, image, namespace) }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
-  const owner = scopedIn(store.view(), namespace)
-  const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
-  const targets = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesQueriedMax)
+  const suitable = engines.nodes(spec.placement?.constraints, driver)
+  const targets = (suitable.length > 0 ? suitable : engines.nodes([], driver)).slice(0, enginesQueriedMax)
   const found = await findOnNodes(deps, targets, image, spec, namespace)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A driver that runs tasks on a remote system may reach a registry that the leader cannot.
@@ -155,7 +154,7 @@ async function withDigestChecked(deps: ImageDeps, spec: ServiceSpec, image: stri
   if (own?.image === image && own.localImage === undefined) return spec
   if (shown === undefined ? view.imageTag(tagName(name), namespace) === undefined : shown.localImage === undefined) return spec
   const owner = scopedIn(view, namespace)
-  const nodes = deps.engines.nodes([], driverOf(spec.task), owner).slice(0, enginesQueriedMax)
+  const nodes = deps.engines.nodes([], driverOf(spec.task)).slice(0, enginesQueriedMax)
   const [found, answer] = await Promise.all([
     deps.engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs),
     queryRegistry(deps, namespace, image, nodes, parseImage(image).namesRegistry ? registryMs.pulled : registryMs.homemade),
@@ -176,7 +175,7 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   const [{ engines, store }, { image }] = [deps, spec.task]
   if (image === undefined || isPinned(spec.task)) return spec
   const owner = scopedIn(store.view(), namespace)
-  const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesQueriedMax)
+  const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task)).slice(0, enginesQueriedMax)
   if (storedPin(store.view(), namespace, spec.task, nodes) !== undefined) return spec
   const found = await engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs)
   const digest = sharedDigest(found.map(({ response }) => response))

@@ -47,7 +47,7 @@ export async function pushImage(calls: ClientCalls, image: string, o: PushOption
     }
     const checkPlatform = async (platform: string): Promise<SkeinError | undefined> => {
       if (o.platform !== undefined) return wrongPlatform(name, platform, o.platform)
-      return await calls.call('images.fit', { name, platform }, step).then(() => undefined, catchPlatformError(name))
+      return await calls.call('images.fit', { name, platform }, step).then(() => undefined, catchPlatformError)
     }
     const platformError = await checkPlatform(`${found.Os}/${found.Architecture}`)
     // containerd's store describes only this host's variant. Its archive has the others too.
@@ -77,10 +77,7 @@ function wrongPlatform(name: string, platform: string, wanted: string): SkeinErr
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'platform', reason: 'wrong-platform' })
 }
 
-function catchPlatformError(name: string): (cause: unknown) => SkeinError {
-  return (cause) => {
-    if (isSkeinError(cause, 'ERR_SKEIN_PRECONDITION') && cause.detail.reason === 'wrong-platform') return cause
-    if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) return failureOf(`image ${name}`)(cause)
-    throw cause
-  }
+function catchPlatformError(cause: unknown): SkeinError {
+  if (isSkeinError(cause, 'ERR_SKEIN_PRECONDITION') && cause.detail.reason === 'wrong-platform') return cause
+  throw cause
 }

@@ -29,6 +29,7 @@ import { readParams } from '../../protocol/contract/read-params.js'
 import type { WithCoordinator } from '../coordination/client.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { EphemeralKeys } from './ephemeral-keys.js'
+import { KeyOrder, type WriteKind } from './key-order.js'
 import { keyList } from './kv-list.js'
 import { jsonOf, parseKvValue, textOf } from './kv-text.js'
 import { watchKeys } from './kv-watch.js'
@@ -53,6 +54,16 @@ export function kvOver(
 ): KV & { readonly [clockKey]: Clock } {
   const ephemeralKeys = new EphemeralKeys(logger)
   const nextPutId = numberedIds(nanoid)
+  const order = new KeyOrder(clock)
+  const write = async <M extends 'kv.touch' | 'kv.delete' | 'kv.increment'>(
+    method: M,
+    input: MethodParams<M>,
+    head: CallHead,
+    kind: WriteKind = 'plain',
+  ) => {
+    const params = readParams(method, input)
+    return await order.write([params.key], kind, head, (rest) => caller.call(method, params, rest))
+  }
   const call = async <M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead) =>
     await caller.call(method, readParams(method, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
@@ -61,10 +72,15 @@ export function kvOver(
       writes: itemsOf('writes', writes).map(writeOf),
     })
     rejectTooLarge([...params.checks, ...params.writes])
-    const firstEphemeral = writes.find(isEphemeral)
-    if (firstEphemeral === undefined) return await caller.call('kv.transaction', params, head)
+    const keys = [...params.checks, ...params.writes].map(({ key }) => key)
+    const areEphemeral = writes.map(isEphemeral)
+    return await (areEphemeral.includes(true)
+      ? order.write(keys, 'ephemeral', head, (rest) => sendLeased(params, areEphemeral, rest))
+      : order.write(keys, 'plain', head, (rest) => caller.call('kv.transaction', params, rest)))
+  }
+  const sendLeased = async (params: MethodParams<'kv.transaction'>, areEphemeral: readonly boolean[], head: CallHead) => {
     assert(processLease !== undefined, 'peers and clients have a lease for their keys')
-    const [firstKey, areEphemeral] = [firstEphemeral.key, writes.map(isEphemeral)]
+    const { key: firstKey } = params.writes[areEphemeral.indexOf(true)] as WireWrite
     const endMs = clock.now() + head.deadlineMs
     const opened = processLease(head)
     if (!(await settlesWithin(opened, clock, head.deadlineMs))) {
@@ -73,7 +89,7 @@ export function kvOver(
     }
     const lease = await opened
     ephemeralKeys.willWrite(firstKey, lease.signal)
-    const leased = params.writes.map((write, at) => (areEphemeral[at] ? { ...write, lease: lease.id } : write))
+    const leased = params.writes.map((each, at) => (areEphemeral[at] ? { ...each, lease: lease.id } : each))
     const rest = { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }
     return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
   }
@@ -84,10 +100,11 @@ export function kvOver(
     warnings.undefinedCondition(name, o, 'ifVersion', "for a key that may be missing, write entry?.version ?? 'absent'")
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: copyBytes(value), ...conditionOf(o) }, name)
-    if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
+    if (ttlMs === undefined && ephemeral === false)
+      return await order.write([params.key], 'plain', head, (rest) => caller.call('kv.put', params, rest))
     checkPutWithLifetime(name, params, roundUpMs(ttlMs), ephemeral)
-    const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
-    return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
+    const lasting = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
+    return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [lasting], head)
   }
   const get = async (name: string, ...[key, o]: Parameters<KV['get']>) => {
     const head = headOf(name, o, ['stale'])
@@ -112,12 +129,12 @@ export function kvOver(
       const head = headOf('kv.touch', o, ['ttlMs'])
       if (o?.ttlMs === undefined)
         throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
-      return await call('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head)
+      return await write('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head)
     },
     async delete(key, o, ...extra) {
       warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
       warnings.undefinedCondition('kv.delete', o, 'ifVersion', "skip the delete if the key was 'absent' when you read it")
-      await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
+      await write('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
     },
     list(prefix, o, ...extra) {
       warnings.bareNumber('kv.list', o, 'limit', extra)
@@ -134,10 +151,11 @@ export function kvOver(
     transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
     async increment(key, by = 1, o = undefined) {
       warnings.bareNumber('kv.increment', o, 'ttlMs')
-      return await call(
+      return await write(
         'kv.increment',
         { key, by, ...(o?.ttlMs !== undefined && { ttlMs: roundUpMs(o.ttlMs) }) },
         headOf('kv.increment', o, ['ttlMs']),
+        'increment',
       )
     },
   }

@@ -7,7 +7,6 @@ import type { CallContext } from '../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../control/manager/api/visibility.js'
 import { submissionOf } from '../../control/manager/api/writer.js'
 import { runAt } from '../../model/apps/put-run.js'
-import { supports } from '../../model/capabilities.js'
 import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import { batchedPutBytesMax } from '../../protocol/contract/apps/kv.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
@@ -24,7 +23,6 @@ export async function submitPuts(store: Store, puts: readonly Put[], context: Ca
   const mayShare =
     context.namespace === defaultNamespace &&
     context.audit === undefined &&
-    supports(store.view().cluster, 'putRuns') &&
     puts.every(([, key, value]) => key.length + value.length <= batchedPutBytesMax)
   const parts: Promise<readonly Settled[]>[] = []
   for (let at = 0; at < puts.length; ) {

@@ -5,7 +5,6 @@
 
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { KeyChange } from '../../protocol/contract/apps/kv.js'
@@ -42,34 +41,14 @@ export async function* watchKeys(
   }
 }
 
-/** Managers before release 0.3.0 refuse `prefix`. They are asked for all keys, which are then filtered here. */
-async function* changesOf(
-  caller: ControlCaller,
-  { prefix = '', ...rest }: Watch,
-  signal: AbortSignal,
-): AsyncGenerator<KeyChange, void> {
-  let reached: Watch = rest
-  for (const filter of [{ prefix }, {}]) {
-    try {
-      for await (const change of caller.stream('watch', { ...reached, ...filter }, signal)) {
-        reached = { ...rest, since: change.version }
-        const keyChange = keyChangeOf(change)
-        if (!('key' in keyChange) || keyChange.key.startsWith(prefix)) yield keyChange
-      }
-      return
-    } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || !('prefix' in filter)) throw error
-    }
-  }
+async function* changesOf(caller: ControlCaller, params: Watch, signal: AbortSignal): AsyncGenerator<KeyChange, void> {
+  for await (const change of caller.stream('watch', params, signal)) yield keyChangeOf(change)
 }
 
 function keyChangeOf(change: Change): KeyChange {
   const { version } = change
   if (change.type === 'removed') return { type: 'removed', key: change.was.id, version, ...inNamespace(change.was.namespace) }
   if (change.type !== 'set') return change
-  const { id: key, value, version: keyVersion, namespace }: KeyObject = change.object
-  // Release 0.1.0 sends no values, so the reader has to list them.
-  return value === undefined
-    ? { type: 'resync', version }
-    : withPrintableValue({ type: 'set', key, value, version, keyVersion, ...inNamespace(namespace) })
+  const { id: key, value = new Uint8Array(), version: keyVersion, namespace }: KeyObject = change.object
+  return withPrintableValue({ type: 'set', key, value, version, keyVersion, ...inNamespace(namespace) })
 }

@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util'
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { notBytes } from '../../base/machines/checks.js'
 import { machineKey, messageBytesMax } from '../../model/apps/machine.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
@@ -44,10 +44,7 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
       // The answer is a `value`, an exception (`threw`), a result that cannot be serialised (`local`), or `missing` if the
       // serving replica has no result. `words` is the error message. Only a local result has `own`, the app's original value or
       // exception.
-      const { index, answer } = await caller.call('machines.propose', params, head).catch((error: unknown) => {
-        const isUnknown = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && error.detail.option === 'version'
-        throw isUnknown ? versionUnknown(name, error) : error
-      })
+      const { index, answer } = await caller.call('machines.propose', params, head)
       const own = await ownResult(deps, name, index, left())
       // The copies disagree only if the managers run different code. Every proposer then gets the leader's response.
       const result = answer.type === 'missing' || answer.type === own?.type ? own : undefined
@@ -125,12 +122,6 @@ async function ownResult(
   } catch {
     return undefined // the command is committed, so the leader's answer stands
   }
-}
-
-/** A manager of an earlier release does not know the parameter. */
-function versionUnknown(name: string, cause: unknown): SkeinError {
-  const message = `codec.version of machine ${name}: this needs every manager to support feature level 5; upgrade the managers, then try again`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
 }
 
 function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {

@@ -12,7 +12,6 @@ import { idFrom } from '../../control/manager/api/object-id.js'
 import { rejectForeign } from '../../control/manager/api/visibility.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
-import { supports } from '../../model/capabilities.js'
 import { checkLabels } from '../../model/nodes/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/tenants/namespace.js'
 import { checkSettings } from '../../model/tenants/namespace-settings.js'
@@ -50,8 +49,7 @@ export function namespaceHandlers(
       await submit([create, ...adopted], context)
       // Tell the caller about volumes that an earlier namespace of this name has left on the nodes.
       const earlier = earlierData(view(), responses).get(name)
-      const isUndecided =
-        settings.blockMetadata === undefined && engines.nodes().length > 0 && supports(view().cluster, 'blockMetadata')
+      const isUndecided = settings.blockMetadata === undefined && engines.nodes().length > 0
       const warning = `in a cloud, the containers of ${name} can reach the metadata service, which may hold credentials or a join string; block it with skein namespace update ${name} --block-metadata`
       return { ...detailOf(name), ...(earlier && { earlier }), ...(isUndecided && { warning }) }
     },

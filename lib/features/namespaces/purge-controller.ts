@@ -74,8 +74,8 @@ export class PurgeController {
   }
 
   /**
-   * Deletes the per-replica (slot) volumes by asking the engines. `volumes.list` omits them, and those on older nodes have no
-   * record.
+   * Deletes the per-replica (slot) volumes by asking the engines. `volumes.list` omits them, and some, such as those of
+   * ephemeral nodes, have no record.
    */
   async #removeSlotVolumes({ id, name: namespace }: NamespaceRef): Promise<void> {
     const [{ engines }, { signal }] = [this.#deps, this.loop]

@@ -6,7 +6,6 @@
 import { hourMs } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import { supports } from '../../model/capabilities.js'
 import type { StoredEvent } from '../../model/event.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
@@ -25,7 +24,7 @@ export function recordFailovers({ raft, store, node, logger, observeLeader }: Fe
     hadLeader ||= event.leader !== 0
   })
   observeLeader((leader) => {
-    if (leader !== node || !hasLostLeader || !supports(store.view().cluster, 'failoverEvents')) return
+    if (leader !== node || !hasLostLeader) return
     const events = [{ ...failover, name: store.view().node(node)?.name ?? node }]
     store
       .submit([{ op: 'events.add', events }], { by: 'leader' })

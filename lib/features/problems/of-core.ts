@@ -29,6 +29,7 @@ import { endOfTakeover, findTakeovers } from './of-takeovers.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
 import { endOfNarrowPath, endOfTunnel, findBrokenTunnels, findNarrowPaths } from './of-tunnels.js'
+import { findVotingConflict } from './of-voting.js'
 
 export const coreProblems = {
   finders: [
@@ -48,6 +49,7 @@ export const coreProblems = {
     findControllers,
     findWebhook,
     findStateInMemory,
+    findVotingConflict,
     findExpiringKeys,
     findSetAsideContainers,
   ],
@@ -58,6 +60,7 @@ export const coreProblems = {
     elections: () => recovered,
     webhook: () => recovered,
     memory: () => recovered,
+    voting: () => recovered,
     accessKey: endOfExpiringKey,
     node: (context: ProblemContext, id: string) =>
       nodeOutcome(context, id, ({ name, isStalled }) =>
@@ -86,7 +89,7 @@ export const coreProblems = {
   },
 }
 
-/** Reports a second cluster that this manager has detected. The kind is `host`, which clients of earlier releases know. */
+/** Reports a second cluster that this manager has detected. */
 function findDuplicates({ duplicates = [], self }: ProblemContext): readonly FoundProblem[] {
   if (duplicates.length === 0) return []
   return [{ id: 'duplicate', kind: 'host', severity: 'critical', ...describeDuplicates(duplicates), node: self, isLive: true }]
@@ -118,7 +121,6 @@ function findByNodes(context: ProblemContext): readonly FoundProblem[] {
   return [...nodes.values(), ...findServices(context, nodes), ...findHosts(context, nodes)]
 }
 
-/** The kind is `host`, which clients of earlier releases know. */
 function* findControllers({ view, self, controllers = [] }: ProblemContext): Generator<FoundProblem> {
   const leader = view.node(self)?.name ?? self
   for (const { name, lastingError } of controllers)

@@ -1,6 +1,6 @@
 /**
- * Reports a problem in `skein status` for each node that must accept connections from its peers but cannot be reached. A dial is
- * one node's attempt to connect to another. Pure.
+ * Reports a problem in `skein status` for each manager that cannot be reached. A dial is one node's attempt to connect to
+ * another. Pure.
  */
 
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
@@ -11,9 +11,7 @@ import {
   recovered,
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
-import { nodeLacks } from '../../model/level.js'
 import { closedPortRemedy } from '../../model/nodes/dials.js'
-import type { Node } from '../../model/nodes/node.js'
 import { ifLagging } from './of-overload.js'
 
 /** A failure is reported only after this long, by which time the connection has been retried. */
@@ -21,19 +19,16 @@ const graceMs = 10_000
 
 export function* findDials(context: ProblemContext): Generator<FoundProblem> {
   for (const node of context.view.nodes()) {
-    const dial = mustBeDialled(node) && node.state === 'ready' && !context.isSilent(node) ? context.dialOf(node.id) : undefined
+    const dial =
+      node.role === 'manager' && node.state === 'ready' && !context.isSilent(node) ? context.dialOf(node.id) : undefined
     if (dial?.fault === undefined) continue
-    const [subject, effect] =
-      node.role === 'manager'
-        ? ['Manager', 'the loss of another manager may cost the quorum, or cut workers off']
-        : ['Node', 'other nodes do not reach its tasks until it is upgraded']
     yield {
       id: `dial/${node.id}`,
       kind: 'host',
       severity: 'warning',
       node: node.id,
-      title: `${subject} ${node.name} cannot be reached`,
-      detail: `from ${context.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; ${effect}`,
+      title: `Manager ${node.name} cannot be reached`,
+      detail: `from ${context.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; the loss of another manager may cost the quorum, or cut workers off`,
       remedy: closedPortRemedy([node]),
       graceMs,
       ...ifLagging(context, [node.id, dial.from]),
@@ -45,12 +40,7 @@ export const endOfDial: ResolutionCheck = (context, id) =>
   nodeOutcome(context, id, (node) => {
     const dial = context.dialOf(id)
     if (dial !== undefined && dial.fault === undefined) return recovered
-    return mustBeDialled(node)
+    return node.role === 'manager'
       ? unknownBecause('its address has not been tried again')
       : closedBecause('the worker opens its tunnels itself')
   })
-
-/** Managers must be reachable. So must workers of older releases, which cannot open tunnels themselves. */
-function mustBeDialled(node: Node): boolean {
-  return node.role === 'manager' || (node.address !== '' && nodeLacks(node, 'dials'))
-}

@@ -4,11 +4,10 @@
  *
  * A problem is listed after `graceMs`, and is merged into any listed problem among its `causes`. With `isOnlyCause`, it is listed
  * only if it explains another. `isLive` means that it is observed directly, and so is certain even without a quorum. A silent
- * node does not respond to this manager, whatever its record says. A retired node is a worker that is down, and drained or
- * ephemeral.
+ * node does not respond to this manager, whatever its record says. A retired node is down, and not expected back.
  */
 
-import { compareVersions } from '../../base/version.js'
+import { compareVersions, releaseVersion } from '../../base/version.js'
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
   closedBecause,
@@ -19,7 +18,7 @@ import {
   recovered,
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
-import { findLevel, softwareOf } from '../../model/level.js'
+import { findLevel, isBelowMinimum, softwareOf } from '../../model/level.js'
 import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles, engineDriverOf } from '../../model/nodes/driver-status.js'
 import {
@@ -33,6 +32,7 @@ import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/no
 import { hasNodeReason, nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { describeDiskError, isStalled, stalledDiskRemedy, wasLastStalled } from '../../model/nodes/stalled-disk.js'
+import { isRetiredManager } from '../../model/nodes/voting.js'
 import { ifLagging } from './of-overload.js'
 
 /** A new leader needs a moment to hear from every node. */
@@ -80,7 +80,15 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
       detail: `it expired on ${new Date(expiredMs).toISOString().slice(0, 10)}; the node keeps its id, labels and volumes`,
       remedy: `${lockedOutRemedy}; ${removalRemedy(name)}`,
       sinceMs: stateAtMs,
-      isOnlyCause: isRetired(node),
+      isOnlyCause: isRetired(node, context.voterIds),
+    }
+  if (isBelowMinimum(node))
+    return {
+      ...common,
+      title: `${subject} cannot connect until it is upgraded`,
+      detail: `it last ran skein ${softwareOf(node)?.version}; any tasks that still run there are out of the cluster's control`,
+      remedy: `start the peer on ${name} with skein ${releaseVersion}; ${removalRemedy(name)}`,
+      sinceMs: stateAtMs,
     }
   const { voters } = context.quorum
   const wasStalled = wasLastStalled(node, context.load(id))
@@ -118,7 +126,7 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
     }),
     ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: context.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
     ...(isManager && isSilent && { causes: ['quorum'] }),
-    isOnlyCause: isRetired(node),
+    isOnlyCause: isRetired(node, context.voterIds),
     isLive: isSilent,
   }
 }
@@ -149,7 +157,9 @@ function stalledDiskProblem({ view, load, quorum, voterIds = [], isSilent }: Pro
 export function findQuorum(context: ProblemContext): readonly FoundProblem[] {
   const { view, self, leaderlessSinceMs: sinceMs, quorum } = context
   if (sinceMs === undefined) return []
-  const silent = [...view.nodes()].filter((node) => node.role === 'manager' && context.isSilent(node)).map(({ name }) => name)
+  const silent = [...view.nodes()]
+    .filter((node) => node.role === 'manager' && context.isSilent(node) && !isRetiredManager(node, context.voterIds ?? []))
+    .map(({ name }) => name)
   const names = silent.sort().join(', ')
   const needed = Math.floor(quorum.voters / 2) + 1
   const isLost = quorum.reachable < needed
@@ -294,7 +304,9 @@ export function findUnchecked(
 export function endOfReleases(context: ProblemContext): ProblemOutcome {
   const own = context.view.node(context.self)
   const version = own && softwareOf(own)?.version
-  const other = [...context.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))
+  const other = [...context.view.nodes()].find(
+    (node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node, context.voterIds),
+  )
   return other === undefined
     ? recovered
     : unknownBecause(`${other.name} is down, and ran another release`, nodeProblemId(other.id))

@@ -1,6 +1,6 @@
 /**
- * Reports overloaded nodes and frequent elections as problems in `skein status`. Both use the kind `host`, because clients of
- * earlier releases recognise it. A node is overloaded if its event loop lags, so that its timers fire late. Pure.
+ * Reports overloaded nodes and frequent elections as problems in `skein status`. A node is overloaded if its event loop lags,
+ * so that its timers fire late. Pure.
  */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'

@@ -10,7 +10,7 @@ import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { isSetAside } from '../../model/traffic/handover.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 
-/** A client of an earlier release runs its takeover itself, and the leader does not see that it is still at work. */
+/** Leaves time for the next deploy to inherit the takeover, or for the leader to undo it. */
 const graceMs = 60_000
 
 export function* findTakeovers({ view }: ProblemContext): Generator<FoundProblem> {

@@ -19,7 +19,7 @@ import { qualifiedName } from '../../model/tenants/namespace.js'
 import { narrowPathsOf } from '../../protocol/store/resources/routed/narrow-paths.js'
 import { type BrokenTunnel, brokenTunnelsOf } from '../../protocol/store/resources/routed/tunnels.js'
 
-/** All networks of a pair share one tunnel, and so one problem. The kind is `host`, which clients of earlier releases know. */
+/** All networks of a pair share one tunnel, and so one problem. */
 export function findBrokenTunnels({ view }: ProblemContext): readonly FoundProblem[] {
   const byPair = new Map<string, BrokenTunnel & { readonly networks: readonly string[] }>()
   for (const network of view.routedNetworks()) {

@@ -8,7 +8,7 @@ export function problemsOfService(problems: readonly Problem[], id: string): rea
   return problems.filter(({ kind, service, affects }) => kind !== 'copies' && (service === id || affects?.includes(id)))
 }
 
-/** For commands that must also work without the list, as with a manager before release 0.5.0. */
+/** For commands that must also work without the list. */
 export async function problemsIfKnown(list: Promise<ProblemList>): Promise<readonly Problem[]> {
   try {
     return (await list).items

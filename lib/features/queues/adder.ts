@@ -7,7 +7,6 @@ import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { NewJob, QueueJobState } from '../../model/apps/queue.js'
-import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { MethodResult } from '../../protocol/contract/control.js'
 import { callClockOf, type HolderDeps } from '../coordination/deps.js'
@@ -57,7 +56,6 @@ export class JobAdder {
   readonly #removals = new Map<string, Promise<unknown>>()
   #pending: PendingAddition[] = []
   #isSending = false
-  #isReplaceSupported = false
 
   constructor(deps: HolderDeps, queue: string) {
     this.#deps = { ...deps, clock: callClockOf(deps) }
@@ -108,17 +106,11 @@ export class JobAdder {
     else this.#isSending = false
   }
 
-  /**
-   * How many pending additions go into the next call. A manager of 0.5.0 rejects a whole call that uses `replace`, so other jobs
-   * share such a call only after one has succeeded.
-   */
+  /** How many pending additions go into the next call. */
   #nextBatchLength(): number {
     const next = this.#pending.slice(0, countFitting(this.#pending))
     const waitingAt = next.findIndex(({ after }) => after.length > 0)
-    const length = waitingAt < 0 ? next.length : waitingAt
-    if (this.#isReplaceSupported) return length
-    const kinds = this.#pending.slice(0, length).map(({ addition }) => addition.replaces.includes(true))
-    return kinds.includes(!kinds[0]) ? kinds.indexOf(!kinds[0]) : length
+    return waitingAt < 0 ? next.length : waitingAt
   }
 
   async #send(batch: readonly PendingAddition[]): Promise<void> {
@@ -145,7 +137,6 @@ export class JobAdder {
         { queue: this.#queue, entries },
         { requestId: makeId(random), deadlineMs },
       )
-      this.#isReplaceSupported ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(responses[at]))
       const again = commands.flatMap((parts, at) => deliver(parts, responses[at] as MethodResult<'queues.add'>[number]))
       if (again.length > 0) this.#pending = [...again, ...this.#pending]
     } catch (error) {
@@ -216,9 +207,6 @@ function deliver(parts: readonly PendingAddition[], response: MethodResult<'queu
     }
     return []
   }
-  if (parts.length === 1)
-    parts[0]?.settle({
-      error: new SkeinError(response.code, response.message, upgradedDetail(response.code, response.message, response.detail)),
-    })
+  if (parts.length === 1) parts[0]?.settle({ error: new SkeinError(response.code, response.message, response.detail) })
   return parts.filter(({ state }) => state === 'sent').map((part) => Object.assign(part, { isAlone: true, state: 'unsent' }))
 }

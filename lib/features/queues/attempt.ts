@@ -10,7 +10,6 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
 import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
-import { levelFor } from '../../model/capabilities.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
@@ -270,13 +269,6 @@ export class JobAttempt {
 
   #openActivity(): AttemptActivity | undefined {
     if (this.#phase === 'over') return undefined
-    // `hasHandBack` stands in for feature level 8, which progress and logs need too.
-    if (!this.#lease.hasHandBack)
-      return void this.#deps.warn(
-        'level',
-        this.taken[0],
-        'progress and logs are dropped below feature level 8; see skein level show',
-      )
     this.#activity ??= new AttemptActivity(this.taken[0], this.turn)
     this.#sender.add(this.#activity)
     return this.#activity
@@ -311,13 +303,9 @@ export class JobAttempt {
   }
 
   #failure(thrown: unknown): AttemptOutcome {
-    if (isRetryLater(thrown))
-      return this.#lease.hasLastWork
-        ? { outcome: 'released', delayMs: thrown.delayMs }
-        : this.#failure(new Error(`RetryLaterError needs feature level ${levelFor('postponedJobs')}; see skein level show`))
+    if (isRetryLater(thrown)) return { outcome: 'released', delayMs: thrown.delayMs }
     this.#thrown = thrown
-    // A leader that sends no `failuresLeft` is too old to store stacks.
-    const stack = this.taken[5] === undefined ? '' : stackText(thrown)
+    const stack = stackText(thrown)
     return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
   }
 

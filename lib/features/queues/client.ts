@@ -6,7 +6,7 @@
 import { unpackData } from '../../base/wire/app-data.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { settingNames } from '../../model/apps/queue.js'
-import type { QueueJobSummary, QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'
+import type { QueueJobSummary, Queues } from '../../protocol/contract/apps/queues.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -20,11 +20,8 @@ export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
     await call('queues.configure', params, o, { name })
   }
   const queues: Queues = {
-    async list(o) {
-      const list = await call('queues.list', {}, o)
-      return { ...list, items: list.items.map(withAllCounts) }
-    },
-    get: async (queue, o) => withAllCounts(await call('queues.get', { queue }, o)),
+    list: (o) => call('queues.list', {}, o),
+    get: (queue, o) => call('queues.get', { queue }, o),
     async jobs(queue, o) {
       const { state, after, limit = 100 } = o ?? {}
       const params = { queue, limit, ...(state !== undefined && { state }), ...(after !== undefined && { after }) }
@@ -34,7 +31,7 @@ export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
     async job(queue, id, o) {
       const job = await call('queues.job', { queue, id }, o)
       if (job === null) return undefined
-      return { ...withProgress(job), data: unpackData(job.data), result: unpackData(job.result), logs: job.logs ?? [] }
+      return { ...withProgress(job), data: unpackData(job.data), result: unpackData(job.result) }
     },
     async retry(queue, o) {
       const ids = o?.ids
@@ -83,11 +80,6 @@ export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
 
 function withProgress<Job extends QueueJobSummary>(job: Job): Job {
   return job.progress === undefined ? job : { ...job, progress: unpackData(job.progress as Uint8Array) }
-}
-
-/** A manager of 0.5.0 knows no cancelled jobs. */
-function withAllCounts(status: QueueStatus): QueueStatus {
-  return { ...status, counts: { ...status.counts, cancelled: status.counts.cancelled ?? 0 } }
 }
 
 /**

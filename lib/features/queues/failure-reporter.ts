@@ -31,8 +31,8 @@ export class FailureReporter {
    */
   ended(attempt: JobAttempt, ending: AttemptOutcome, lateReport?: Promise<unknown>): void {
     if (isFailure(ending)) {
-      // `taken[5]` is how many failures the job had left when it was taken, so 1 means that this one is its last. An older leader
-      // omits it. `final` allows no retry.
+      // `taken[5]` is how many failures the job had left when it was taken, so 1 means that this one is its last.
+      // `final` allows no retry.
       const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
       this.#track(lateReport?.then(() => this.#failed(attempt, undefined)) ?? this.#failed(attempt, failuresLeft))
     } else if (ending.keys !== undefined && this.#deps.onFailed !== undefined) this.#track(this.#checkCommit(attempt))

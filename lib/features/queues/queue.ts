@@ -83,9 +83,9 @@ export function createQueue<Data = unknown, Result = unknown>(
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
 
   const result = async (id: string, version: number, o?: ResultOptions): Promise<Result> => {
-    rejectUnknownOptions(`${label}: result`, o, ['signal', 'deadlineMs', 'timeoutMs'], sharedOptions)
+    rejectUnknownOptions(`${label}: result`, o, ['signal', 'deadlineMs'], sharedOptions)
     checkLongDeadline(`${label}: result`, o?.deadlineMs)
-    const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, Math.min(o?.deadlineMs ?? 0, timerMaxMs))
+    const timeoutMs = Math.min(o?.deadlineMs ?? 0, timerMaxMs)
     return (await results.of(nameOf(`${label}: result`, 'id', id), version, o?.signal, timeoutMs)) as Result
   }
   const warned = new Set<string>()

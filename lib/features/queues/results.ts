@@ -91,7 +91,7 @@ export class JobResults {
     }
     const open = (signal: AbortSignal) => {
       const left = waitsOf(stream)
-      const request = { queue, ids: left.map(({ id }) => id), 'versions?': left.map(({ version }) => version) }
+      const request = { queue, ids: left.map(({ id }) => id), versions: left.map(({ version }) => version) }
       return deps.caller.stream('queues.results', request, signal)
     }
     const unlisten = whenAborted(stopped, () => fail(stopped.reason))

@@ -8,7 +8,6 @@ const mark = Symbol.for('skein.RetryLaterError')
 
 /**
  * A handler throws this to put its job off, as when an API has responded with 429. That uses no attempt, and is no failure.
- * @since 0.10.0
  * @example
  * import { createQueue, RetryLaterError } from 'skein/queue'
  *

@@ -75,11 +75,6 @@ export interface ResultOptions {
   readonly signal?: AbortSignal | undefined
   /** Ends the wait with ERR_SKEIN_TIMEOUT. Default: no limit. */
   readonly deadlineMs?: number | undefined
-  /**
-   * The same as `deadlineMs`. It takes precedence if both are set.
-   * @deprecated Use `deadlineMs`.
-   */
-  readonly timeoutMs?: number | undefined
 }
 
 /** The id of a job that a queue has accepted, and a way to wait for its result. */
@@ -88,10 +83,7 @@ export interface AddedJob<Result = unknown> {
   readonly id: string
   /** False if a job with this id already existed, in which case that job is unchanged. */
   readonly isNew: boolean
-  /**
-   * The state of that job, if `isNew` is false. A `dead` or `cancelled` one never runs; use `replace`.
-   * @since 0.8.0
-   */
+  /** The state of that job, if `isNew` is false. A `dead` or `cancelled` one never runs; use `replace`. */
   readonly existingState?: QueueJobState
   /**
    * Waits until this job has finished, and resolves with what its handler returned, even if a later job has reused its id. If the
@@ -166,15 +158,9 @@ export interface Job<Data = unknown> {
    * then, the attempt has failed. Several calls add up.
    */
   readonly commit: (checks: readonly KeyCheck[], writes: readonly JobWrite[]) => void
-  /**
-   * Reports the attempt's progress, as a value of at most 4 KiB. Any other value is dropped with a warning.
-   * @since 0.8.0
-   */
+  /** Reports the attempt's progress, as a value of at most 4 KiB. Any other value is dropped with a warning. */
   readonly progress: (value: unknown) => void
-  /**
-   * Adds a line to the job's log, which keeps its newest 16 KiB.
-   * @since 0.8.0
-   */
+  /** Adds a line to the job's log, which keeps its newest 16 KiB. */
   readonly log: (line: string) => void
 }
 
@@ -275,7 +261,6 @@ export interface Queue<Data = unknown, Result = unknown> {
   /**
    * Ends a job's delay or backoff, so that it starts as soon as its group, a pause and the queue's limits allow. Resolves with
    * false if the job has no delay left, is reserved for a blocked worker, or is not kept.
-   * @since 0.8.0
    */
   promote(id: string, o?: Call): Promise<boolean>
   /** Deletes a job, which frees its id. Resolves with false if the job is active or does not exist. */
@@ -293,9 +278,8 @@ export interface Queue<Data = unknown, Result = unknown> {
   /**
    * Stores a schedule, which adds a job with this data at each of its times until it is removed. Repeating the call updates the
    * schedule, and keeps its next time unless the timing has changed. A finished schedule stays finished, with a warning.
-   * @since 0.8.0
    * @throws ERR_SKEIN_INVALID_OPTION (such as a bad cron expression), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA,
-   *   ERR_SKEIN_PRECONDITION (during an upgrade), and the common errors listed under `Call`
+   *   and the common errors listed under `Call`
    * @example
    * import { createQueue } from 'skein/queue'
    *
@@ -309,7 +293,6 @@ export interface Queue<Data = unknown, Result = unknown> {
   schedules(o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage<Data>>
   /**
    * Yields what happens to the queue's jobs, from when `ready` resolves. Events can be lost, so wait for a job with `result`.
-   * @since 0.8.0
    */
   events(o?: SubscribeOptions): Subscription<QueueEvent>
 }

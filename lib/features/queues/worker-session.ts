@@ -9,7 +9,6 @@ import { deferred } from '../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
-import { markIgnorable } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
 import type { ActivityUpdate, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
@@ -46,13 +45,13 @@ const roundTripMs = 1_000
 const lateReportMs = 5_000
 /** Without a leader, a session that has nothing to report ends after this time. */
 const lastExchangeMs = 500
-const mayBlock = markIgnorable({ mayBlock: true })
 
 export class WorkerSession {
   readonly id: string
   readonly lease: HeldLease
   readonly #deps: WorkerSessionDeps
-  readonly #mayBlock: boolean
+  /** Whether the leader is told that handlers may block the lease's renewal. */
+  readonly mayBlock: boolean
   readonly #sender: ActivitySender
   readonly #running = new Set<JobAttempt>()
   /**
@@ -83,16 +82,11 @@ export class WorkerSession {
     this.id = `${deps.worker}.${makeId(deps.random)}`
     this.#deps = deps
     this.lease = lease
-    this.#mayBlock = mayBlock
+    this.mayBlock = mayBlock
     this.#sender = new ActivitySender(deps, lease.id)
     this.#unlisten = lease.signal.aborted
       ? () => undefined
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
-  }
-
-  /** Whether the leader is told that handlers may block the lease's renewal. Always false below feature level 8. */
-  get mayBlock(): boolean {
-    return this.#mayBlock && this.lease.hasHandBack
   }
 
   /** The number of attempts that run, or wait to be reported. */
@@ -120,7 +114,7 @@ export class WorkerSession {
       for (const attempt of this.#running) this.#checkRevoked(attempt)
     }
     // The first exchange also lets the leader take jobs early.
-    const isFirst = this.#exchangeCount === 0 && this.lease.hasHandBack
+    const isFirst = this.#exchangeCount === 0
     if (!(typeof notice === 'object' ? notice.isReady : notice) && !isFirst) return
     this.#isWoken = true
     this.#exchangeSoon()
@@ -173,14 +167,12 @@ export class WorkerSession {
     this.#taking = take
     const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#exchangeCount++}`]
     try {
-      const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
+      const { mayBlock } = this
+      const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(mayBlock && { mayBlock }) }
       const notes = reports.flatMap(({ update }) => update ?? [])
-      // Early takes need feature level 8 (`hasHandBack`). An older leader would not tell a worker about the jobs that its
-      // predecessor took early.
-      const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#exchangeCount}` : undefined
-      const ignorable = markIgnorable({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
-      const jobs = await this.lease.call('queues.exchange', { ...request, ...ignorable })
-      this.#owesExchange = nextTurn !== undefined && jobs.length < take
+      const nextTurn = `${this.id}.${this.#exchangeCount}`
+      const jobs = await this.lease.call('queues.exchange', { ...request, ...(notes.length > 0 && { notes }), nextTurn })
+      this.#owesExchange = jobs.length < take
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
       for (const { attempt, end } of reports) this.#deps.failures.ended(attempt, end)

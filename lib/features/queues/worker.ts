@@ -12,7 +12,6 @@ import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { rejectGenerator } from '../../base/user-code.js'
-import { markIgnorable } from '../../base/wire/known-fields.js'
 import type { WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import { GracefulStop } from '../coordination/graceful-stop.js'
 import type { HeldLease } from '../coordination/held-lease.js'
@@ -179,9 +178,9 @@ export class JobWorker {
       lease: lease.id,
       worker: session.id,
       concurrency,
-      ...(wasBlocked && lease.hasHandBack && markIgnorable({ wasBlocked })),
+      ...(wasBlocked && { wasBlocked }),
     }
-    // Links the lease to this process's task. A cluster below feature level 6 rejects this, and then treats the worker as idle.
+    // Links the lease to this process's task. If that fails, the leader treats the worker as idle.
     if (deps.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: deps.task }).catch(() => undefined)
     try {
       await lease.follow('queues.follow', request, done.signal, receive)
@@ -197,8 +196,7 @@ export class JobWorker {
   #warn(kind: string, id: string | undefined, message: string, stack?: string): void {
     const [{ clock, logger }, { queue }] = [this.#holder.deps, this.#settings]
     const last = this.#warned.get(kind)
-    // The level stays the same for days, so one warning about it is enough.
-    if (last !== undefined && (kind === 'level' || clock.now() < last.atMs + warnEveryMs)) return void last.leftOut++
+    if (last !== undefined && clock.now() < last.atMs + warnEveryMs) return void last.leftOut++
     this.#warned.set(kind, { atMs: clock.now(), leftOut: 0 })
     const more = last?.leftOut ? ` (${last.leftOut} such warnings were left out)` : ''
     logger.warn(

@@ -73,11 +73,9 @@ async function restoreAwaited(deps: ClientDeps, run: OpenedBackup, files: SavedF
   try {
     await restoreFiles(deps, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
   } catch (error) {
-    // The volume may go into a cluster that lacks the stack, or that has no methods for project files.
+    // The volume may go into a cluster that lacks the stack.
     const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
-    const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
-    if (!isAbsent && !isOlder && !isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-      warnerOf({ onWarning }, 'backup')(`the project path ${files.path} is not restored: ${messageOf(error)}`)
+    if (!isAbsent) warnerOf({ onWarning }, 'backup')(`the project path ${files.path} is not restored: ${messageOf(error)}`)
   }
 }
 

@@ -38,7 +38,6 @@ function keyOf({ host, source, state, notAfter }: EvaluatedCertificate): string 
   return `${host} ${source} ${state} ${notAfter?.getTime()}`
 }
 
-/** The kind is `service`, because managers of earlier releases refuse an unknown kind. */
 function eventOf({ service, namespace, state, problem = '' }: EvaluatedCertificate): EventFacts {
   return {
     kind: 'service',

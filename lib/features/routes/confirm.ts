@@ -7,7 +7,6 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { isRetired } from '../../control/manager/problem-outcome.js'
 import { listProblems, type NodeProxyResponse } from '../../control/manager/proxies.js'
-import { nodeSupports } from '../../model/level.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
@@ -58,7 +57,7 @@ export function mayServeWithoutPeer(node: Node): boolean {
   return hasNodeReason(node, 'stopped-keeping-tasks', 'died', 'died-earlier', 'left')
 }
 
-/** A node that is down cannot be asked, and a proxy below feature level 8 does not support the request. */
+/** A node that is down, or has never registered, cannot be asked. */
 function canConfirm(node: Node): boolean {
-  return node.state !== 'down' && nodeSupports(node, 'confirmedRoutes')
+  return node.state !== 'down' && node.description !== undefined
 }

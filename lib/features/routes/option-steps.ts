@@ -1,6 +1,5 @@
 /** What `skein why` prints about the options that may answer a request before a task gets it. Pure. */
 
-import { nodeLacks } from '../../model/level.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
@@ -21,21 +20,16 @@ export function optionSteps(
     allow && step(`only clients from ${listed(allow)} are served; others get 403`),
     deny?.length ? step(`clients from ${listed(deny)} get 403`) : undefined,
     redirectTo === undefined ? undefined : step(`requests are redirected to ${redirectTo}`),
-    rateLimit && evaluateRateLimit(view, rateLimit),
+    rateLimit && evaluateRateLimit(rateLimit),
     basicAuth && step(`only the users in secret ${basicAuth.secret} are served; others get 401`),
     forwardAuth && evaluateForwardAuth(view, service, new URL(forwardAuth.url)),
   ].filter((each) => each !== undefined)
 }
 
-function evaluateRateLimit(view: StoreView, limit: RateLimit): PathStep {
+function evaluateRateLimit(limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
   const message = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
-  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLacks(node, 'routeRateLimits'))
-  if (older.length === 0) return step(message)
-  return step(
-    `${message}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,
-    'warning',
-  )
+  return step(message)
 }
 
 function evaluateForwardAuth(view: StoreView, requester: Service, url: URL): PathStep {

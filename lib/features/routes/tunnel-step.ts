@@ -1,7 +1,6 @@
 /** The step of `skein why URL` that tests the tunnels from the nodes that receive a request to the nodes that run its tasks. */
 
 import type { NodeProxies, NodeProxyResponse } from '../../control/manager/proxies.js'
-import { nodeSupports } from '../../model/level.js'
 import { dialRemedy } from '../../model/nodes/dials.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -31,7 +30,6 @@ export async function tunnelSteps(
   const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
   const sendProbe = async (from: Node, to: Node): Promise<NodeProxyResponse> => {
     if (from.id === to.id) return { node: from }
-    if (!nodeSupports(from, 'dials')) return { node: from, problem: 'it runs an older release', isUnknown: true }
     return await proxies.call(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
   }
   const probes = await Promise.all(

@@ -6,8 +6,6 @@ import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { endProbe } from '../../base/net/end-probe.js'
-import { pathStepReasonOf } from '../../model/legacy-text/path-step.js'
-import type { PathStepReason } from '../../model/reasons/path-step.js'
 import type { PathStep, UrlWhy } from '../../protocol/contract/routes.js'
 
 export interface ConnectAttempt {
@@ -41,8 +39,8 @@ export async function withConnection(
 ): Promise<UrlWhy> {
   const [name, listener, route, task] = result.steps
   if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return result
-  const wouldWake = codeOf(route) === 'published-port' && codeOf(task) === 'asleep'
-  const owner = name?.state === 'ok' || codeOf(name) === 'foreign-addresses' ? 'node' : 'other'
+  const wouldWake = route?.reason?.code === 'published-port' && task?.reason?.code === 'asleep'
+  const owner = name?.state === 'ok' || name?.reason?.code === 'foreign-addresses' ? 'node' : 'other'
   const found = wouldWake
     ? unknown('no connection was tried, because it would wake the service')
     : evaluate(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, owner)
@@ -77,11 +75,6 @@ export async function tryConnection(
   } finally {
     socket.destroy()
   }
-}
-
-/** Managers of earlier releases send only the text. */
-function codeOf(step: PathStep | undefined): PathStepReason['code'] | undefined {
-  return step && (step.reason ?? pathStepReasonOf(step.text))?.code
 }
 
 function evaluate(attempts: readonly ConnectAttempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {

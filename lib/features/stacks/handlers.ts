@@ -4,44 +4,32 @@
  * number, and `since` is the store version at which it read the stack.
  */
 
-import { isDeepStrictEqual } from 'node:util'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { forecastOf } from '../../control/manager/api/present/end-state.js'
 import { type CommandWriter, callerName } from '../../control/manager/api/writer.js'
-import { levelFor, supports } from '../../model/capabilities.js'
 import { truncateEventText } from '../../model/event.js'
-import { levelOf } from '../../model/level.js'
-import { isScheduled } from '../../model/spec/migration.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { isClaimed, isRestorable, lastRestorable, type Release } from '../../model/stacks/release.js'
+import { isClaimed, type Release } from '../../model/stacks/release.js'
 import { rejectPartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { imageText } from '../../model/stacks/retained-service.js'
-import { stackLabel } from '../../model/stacks/stack-label.js'
 import { stackModeInfoOf } from '../../model/stacks/stack-mode.js'
-import { runsOnce } from '../../model/tasks/short-runs.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
 import type { releaseMethods, StackRelease } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
-import { servicesOfStack, unwritten } from '../../protocol/store/resources/release/capture.js'
+import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import { rejectOutdated } from '../../protocol/store/resources/release/fence-ops.js'
 import { concurrentDeployError } from '../../protocol/store/resources/release/ops.js'
-import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
+import { specsOf, unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
-import {
-  confirmsOutcome,
-  evaluateExistingServices,
-  evaluateRelease,
-  finalReleaseResult,
-  haveSucceeded,
-  isWritten,
-} from './release-result.js'
+import { confirmsOutcome, evaluateRelease, finalResult, soundnessOf } from './outcomes.js'
+import { rollbackTargetOf } from './rollback-target.js'
 
 /** How often a deploy that waits for another checks again. Most deploys write for less than a second. */
 const claimPollMs = 50
@@ -52,19 +40,15 @@ export function releaseHandlers(
 ): Handlers<keyof typeof releaseMethods> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
-  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_FOUND */
+  /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
   const releasesOf = (stack: string, context: CallContext): readonly Release[] => {
     const found = view().releasesOf(stackIn(stack, context))
-    if (found.length > 0) return found
-    if (servicesOfStack(view(), stackIn(stack, context)).length === 0)
+    if (found.length === 0 && servicesOfStack(view(), stackIn(stack, context)).length === 0)
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no stack "${stack}"; skein stack ls lists what there is`, {
         kind: 'stack',
         ref: stack,
       })
-    const level = levelOf(view().cluster)
-    if (supports(level, 'releases')) return found
-    const message = `the history of a stack needs feature level ${levelFor('releases')}, and the cluster is at level ${level}; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
+    return found
   }
   const numberOf = (of: StackIdentity, id: string) =>
     view()
@@ -96,19 +80,14 @@ export function releaseHandlers(
     await awaitTurn(op, context)
     const [last, nowMs] = [view().releasesOf(op).at(-1), store.time.peek()]
     if (last !== undefined && last.version > op.since) throw concurrentDeployError(last, op.since)
-    const replaced = last
-      ? finalReleaseResult(view(), last, nowMs)
-      : evaluateExistingServices(view(), servicesOfStack(view(), op), nowMs)
+    const replaced = finalResult(view(), op, nowMs)
     if (selection === undefined) return void (await submit([{ ...op, replaced }], context))
     rejectPartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
     const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
-    // `isSound` says whether a rollback may return to this partial release by default. That needs the unselected services to work
-    // and to exist, because such a rollback would remove the missing ones.
+    // A rollback to a partial release would remove the services that it lacks.
     // A release that ended before its route had moved leaves that route in two specs, which no rollback could deploy.
     const isWhole = !lacksServices && !rest.some(({ served }) => served?.waiting !== undefined)
-    const isSound = isWhole && haveSucceeded(view(), rest, nowMs)
-    const awaitsOthers = !isSound && isWhole && supports(view().cluster, 'submittedSpecs')
-    await submit([{ ...op, replaced, partial: { selection, isSound, ...(awaitsOthers && { awaitsOthers }) } }], context)
+    await submit([{ ...op, replaced, partial: { selection, ...soundnessOf(view(), rest, isWhole, nowMs) } }], context)
   }
   return {
     'stacks.history': async ({ stack }, context) => {
@@ -118,27 +97,9 @@ export function releaseHandlers(
       )
       return { items: items.reverse(), version: view().version, stale: false }
     },
-    // Finds the release that a rollback restores. `scaled` names the services whose replica count was set by the files of that or
-    // a later release.
-    'releases.target': async ({ stack, to }, context) => {
-      const releases = releasesOf(stack, context)
-      const target = targetOf(stack, releases, to)
-      const scaled = new Set(releases.slice(releases.indexOf(target)).flatMap((each) => each.scaled))
-      const wasRecreated = ({ kind, name, id }: Release['uses'][number]): boolean =>
-        kind !== 'network' && (view().payloadByName(kind, name, context.namespace)?.id ?? id) !== id
-      const newest = releases.at(-1) ?? target
-      return {
-        number: target.number,
-        isNewest: target === newest,
-        ...(evaluateRelease(view(), newest, store.time.peek()).outcome === 'succeeded' && { succeeded: newest.number }),
-        isPartial: !isWritten(target) && !isRestorable(target) && !hasUnwritten(target),
-        specs: specsOf(view(), target),
-        reruns: specsOf(view(), target).flatMap((spec) => (runsAgain(view(), spec, context.namespace) ? spec.name : [])),
-        scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
-        // Secrets and configs that were removed and created again under the same name. Networks are left out: they hold no data,
-        // and each `compose down` removes them.
-        namesakes: target.uses.filter(wasRecreated).map(({ kind, name }) => ({ kind, name })),
-      }
+    'releases.target': async ({ stack, ...options }, context) => {
+      releasesOf(stack, context)
+      return rollbackTargetOf(view(), stackIn(stack, context), options, store.time.peek())
     },
     // Gives a deploy its `place`, which is the Raft log index of this command.
     'releases.enter': (_params, context) => submit([{ op: 'deploy.enter' }], context),
@@ -152,31 +113,26 @@ export function releaseHandlers(
     },
     'releases.begin': async ({ stack, services, removed, selection, lacksServices, ...params }, context) => {
       const [id, of] = [idFrom(context.requestId), stackIn(stack, context)]
-      try {
-        await once(context, () =>
-          begin(
-            {
-              op: 'release.begin',
-              ...of,
-              ...params,
-              ...forecastOf(view(), of, { services, removed } as CheckedChange),
-              id,
-              by: callerName(view(), context),
-            },
-            { selection, lacksServices },
-            context,
-          ),
-        )
-      } catch (error) {
-        if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return null
-        throw error
-      }
+      await once(context, () =>
+        begin(
+          {
+            op: 'release.begin',
+            ...of,
+            ...params,
+            ...forecastOf(view(), of, { services, removed } as CheckedChange),
+            id,
+            by: callerName(view(), context),
+          },
+          { selection, lacksServices },
+          context,
+        ),
+      )
       return { id, number: numberOf(of, id) ?? 0 }
     },
     // Records a deploy's stage or outcome. A report with `place` takes or renews the claim, and returns the release's number.
     'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
-      const ofError = code !== undefined && supports(view().cluster, 'releaseResults') && { code }
+      const ofError = code !== undefined && { code }
       const release = view()
         .releasesOf(report)
         .find(({ id }) => id === report.id)
@@ -187,77 +143,11 @@ export function releaseHandlers(
       return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
     },
     // Deletes the history of a stack that is being removed.
-    'releases.forget': async ({ stack }, context) =>
-      await once(context, async () => {
-        const of = stackIn(stack, context)
-        if (supports(view().cluster, 'releaseFences'))
-          await submit([{ op: 'release.forget', ...of, by: callerName(view(), context) }], context)
-        else if (view().releasesOf(of).length > 0) await submit([{ op: 'release.forget', ...of }], context)
-      }),
+    'releases.forget': ({ stack }, context) =>
+      once(context, () =>
+        submit([{ op: 'release.forget', ...stackIn(stack, context), by: callerName(view(), context) }], context),
+      ),
   }
-}
-
-/**
- * The extra operations to append when a stack rollback writes a service. A rollback to a successful release does not run
- * pre-deploy commands again. It does rerun jobs, unless they opt out, but their failure must not keep the services from being
- * restored.
- */
-export function restorationOps(view: StoreView, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
-  const stack = spec.labels?.[stackLabel]
-  const level = levelOf(view.cluster)
-  const concernsJobs =
-    supports(level, 'jobRestoration') &&
-    ((spec.mode?.job ?? spec.dependsOn) !== undefined || runsOnce(spec)) &&
-    !isScheduled(spec)
-  const awaitsEachRun = supports(level, 'migrationSteps') && spec.dependsOn !== undefined && isScheduled(spec)
-  if (stack === undefined || (spec.preDeploy === undefined && !concernsJobs && !awaitsEachRun)) return []
-  const releases = view.releasesOf({ stack, namespace })
-  const { stage, rollbackTo } = releases.at(-1) ?? {}
-  const target = releases.find(({ number }) => number === rollbackTo)
-  const restored = stage === 'writing' && target ? specsOf(view, target).find(({ name }) => name === spec.name) : undefined
-  if (restored === undefined || restored.task.image !== spec.task.image) return []
-  // Specs that were never written have never had their migrations, so they wait for them as in a deploy.
-  if (target && !isRestorable(target) && hasUnwritten(target)) return []
-  const ops: Op[] = []
-  if (spec.preDeploy !== undefined && target && isRestorable(target) && isDeepStrictEqual(restored.preDeploy, spec.preDeploy))
-    ops.push({ op: 'release.restored', id })
-  // The release that brings the first irreversible migration may be the first to set the option.
-  const isSkipped = (view.service(id)?.spec.mode?.skipOnRollback ?? spec.mode?.skipOnRollback) === true
-  if (concernsJobs) ops.push({ op: 'service.reverted', id, isSkipped })
-  if (awaitsEachRun) ops.push({ op: 'service.passed', id })
-  return ops
-}
-
-/** A rollback skips a service that runs once only while the cluster remembers that this version has run. */
-function runsAgain(view: StoreView, spec: ServiceSpec, namespace: string): boolean {
-  const service = view.serviceByName(spec.name, namespace)
-  const known = service
-    ? [service.spec, ...(service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion)?.source)]
-    : []
-  return runsOnce(spec) && !known.some((each) => isDeepStrictEqual(each?.task, spec.task))
-}
-
-function hasUnwritten({ services }: Release): boolean {
-  return services.some(({ specVersion }) => specVersion === unwritten)
-}
-
-function specsOf(view: StoreView, release: Release): readonly ServiceSpec[] {
-  return release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
-}
-
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION */
-function targetOf(stack: string, releases: readonly Release[], to: number | undefined): Release {
-  const target = to === undefined ? lastRestorable(releases.slice(0, -1)) : releases.find(({ number }) => number === to)
-  if (target !== undefined && target.services.length > 0) return target
-  const numbers = releases.flatMap(({ number, services }) => (services.length > 0 ? number : [])).join(', ')
-  if (to !== undefined && numbers !== '') {
-    const message = `to: expected a retained release of ${stack} that has services (${numbers}), got ${to}; see skein stack history ${stack}`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'to', got: to })
-  }
-  const hint =
-    numbers === '' ? 'its next deploy begins its history' : `to restore another, name it with --to (the option to): ${numbers}`
-  const message = `rollback: stack ${stack} has no earlier release that succeeded; ${hint}; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier release', reason: 'no-rollback' })
 }
 
 /** Converts a release to its public form. Specs are omitted, because the viewer role may not see the values of variables. */

@@ -1,8 +1,9 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import { releaseHandlers, restorationOps } from './handlers.js'
+import { releaseHandlers } from './handlers.js'
 import { memoryHandlers } from './memory-handlers.js'
-import { releaseOutcomeController } from './outcome-controller.js'
+import { releaseOutcomeController } from './outcomes.js'
+import { finishedWorkOps } from './rollback-target.js'
 import { releaseRunHandlers } from './run/handlers.js'
 import { releaseController } from './run/leader-run.js'
 import { takeoverController } from './run/takeover-controller.js'
@@ -21,8 +22,6 @@ export function stacksManager(deps: FeatureDeps) {
       ...memoryHandlers(deps),
     },
     controllers: [() => releaseController(deps), () => releaseOutcomeController(deps), () => takeoverController(deps)],
-    // When a stack rollback writes a service, this hook adds the operations that decide whether its jobs and pre-deploy command
-    // run again.
-    offers: { opsAfterWrite: restorationOps },
+    offers: { opsAfterWrite: finishedWorkOps },
   })
 }

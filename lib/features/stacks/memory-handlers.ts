@@ -7,20 +7,26 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import { callerName } from '../../control/manager/api/writer.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import { haveSameTemplate } from '../../model/spec/spec-settings.js'
+import { isWritten } from '../../model/stacks/release.js'
 import type { RejectedImage } from '../../model/stacks/release-run.js'
 import { imageText, pinOf } from '../../model/stacks/retained-service.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
-import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
+import { declaredRoutesOf, specsOf, unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import { anonymousPathsOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { anonymousTemplateOf } from '../volumes/slots/choice.js'
+import { tagOf } from './images/known.js'
+import { evaluateRelease, finalResult } from './outcomes.js'
+import { judgeBuilds, presentSpecsOf } from './own-builds.js'
 import { forgetDeployedImages, pendingImagesOf } from './prepared-images.js'
-import { fallbackImagesOf, rejectedImagesOf } from './rejected-images.js'
-import { finalReleaseResult } from './release-result.js'
-import { presentSpecsOf, undoneBuildsOf } from './undone-builds.js'
+
+/** How many tags of one service are remembered between two releases. */
+const unreleasedBuildsMax = 10
 
 export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps): Handlers<keyof typeof stackMemoryMethods> {
   const view = () => store.view()
@@ -35,6 +41,12 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
         const images = [...forget.map((name) => ({ name })), ...prepared.flatMap(({ name, pin }) => (pin ? { name, pin } : []))]
         return submit([{ op: 'keptService.prepare', ...stackIn(stack, context), images }], context)
       }),
+    'stacks.recordBuild': ({ stack, service: name, image }, context) =>
+      once(context, () => {
+        const of = stackIn(stack, context)
+        const others = (view().keptService({ ...of, name })?.built ?? []).filter((each) => tagOf(each) !== tagOf(image))
+        return submit([{ op: 'keptService.built', ...of, name, images: [...others, image].slice(-unreleasedBuildsMax) }], context)
+      }),
     // Begins a removal after which the cluster remembers the stack's specs, as for `compose down`. It also records the final
     // outcome of the newest release (deploy).
     'stacks.down': ({ stack, keepsHistory }, context) =>
@@ -42,7 +54,7 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
         const of = stackIn(stack, context)
         const newest = view().releasesOf(of).at(-1)
         // Once its services are gone, the release can no longer be evaluated.
-        const closed = newest && { closed: { id: newest.id, verdict: finalReleaseResult(view(), newest, store.time.peek()) } }
+        const closed = newest && { closed: { id: newest.id, verdict: finalResult(view(), of, store.time.peek()) } }
         const down = { op: 'release.down', ...of, by: callerName(view(), context), keepsHistory, ...closed } as const
         return submit([...forgetDeployedImages(view(), of), down], context)
       }),
@@ -72,13 +84,24 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
   const unfinished = unfinishedRelease(view, of)?.number
   // Building or pulling an image again is a request to retry it.
   const isUnwanted = ({ image }: RejectedImage): boolean => !prepared.some(({ pin }) => imageText(pin) === image)
-  const [rejected, undone] = [rejectedImagesOf(view, of, nowMs).filter(isUnwanted), undoneBuildsOf(view, of).filter(isUnwanted)]
+  const { rejected = [], undone = [], lastGood } = judgeBuilds(view, of, nowMs)
   return {
     removed,
-    ...(rejected.length > 0 && { rejected, lastGood: fallbackImagesOf(view, of, rejected) }),
-    ...(undone.length > 0 && { undone }),
+    ...(lastGood && { rejected: rejected.filter(isUnwanted), undone: undone.filter(isUnwanted), lastGood }),
+    newest: releases.at(-1)?.number ?? 0,
     images: [...prepared, ...used],
     templates,
     ...(unfinished !== undefined && { unfinished }),
+    ...(isAbandoned(view, of, nowMs) && { isAbandoned: true }),
+    declaredRoutes: declaredRoutesOf(view, of),
   }
+}
+
+/** True if the newest release has not succeeded, and no retry of the present services could change that. */
+function isAbandoned(view: StoreView, of: StackIdentity, nowMs: number): boolean {
+  const newest = view.releasesOf(of).at(-1)
+  if (newest === undefined || ['succeeded', 'under-way'].includes(evaluateRelease(view, newest, nowMs).outcome)) return false
+  const isPresent = (spec: ServiceSpec) =>
+    haveSameTemplate(spec, view.serviceByName(spec.name, of.namespace)?.spec ?? { ...spec, task: {} })
+  return !isWritten(newest) || !specsOf(view, newest).every(isPresent)
 }

@@ -5,17 +5,10 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Workflow } from '../../control/client/workflow.js'
-import { levelFor } from '../../model/capabilities.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import type { StackMemory } from '../../protocol/contract/data/stack-memory.js'
-import { isBelowLevel } from './deploy/read-site.js'
-import { withoutHistory } from './releases.js'
 
-const nothing: StackMemory = { removed: [], images: [], templates: [] }
-
-/** Returns an empty record if the managers are too old to keep one (below feature level 8). */
 export async function readMemory({ calls, call, name }: Pick<Workflow, 'calls' | 'call' | 'name'>, stack: string) {
-  return (await calls.call('stacks.memory', { stack }, call, { name }).catch(withoutHistory).catch(rejectOnWorker)) ?? nothing
+  return await calls.call('stacks.memory', { stack }, call, { name }).catch(rejectOnWorker)
 }
 
 /** Reading the memory is a deploy's first call that a worker's credentials do not allow. */
@@ -26,6 +19,15 @@ function rejectOnWorker(cause: unknown): never {
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, cause.detail, { cause })
 }
 
+/** Ignores the deploy's signal and deadline, because the build has moved the tag already. */
+export async function recordBuild({ calls, name }: Workflow, stack: string, service: string, image: string): Promise<void> {
+  await calls.call('stacks.recordBuild', { stack, service, image }, {}, { name }).catch((error: unknown) => {
+    const isTooOld = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'upgrade-required'
+    // Below feature level 11, only a release records its builds.
+    if (!isTooOld && !isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+  })
+}
+
 /** Records the images of `specs` for the stack's next deploy, and drops those recorded for the services named in `forget`. */
 export async function prepareImages(
   { calls, call, name }: Workflow,
@@ -33,11 +35,4 @@ export async function prepareImages(
   { specs = [], forget = [] }: { readonly specs?: ServiceSpec[]; readonly forget?: string[] },
 ): Promise<void> {
   if (specs.length + forget.length > 0) await calls.call('stacks.prepareImages', { stack, specs, forget }, call, { name })
-}
-
-/** @param what The feature that needs the memory. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function rejectWithoutMemory(flow: Workflow, what: string): Promise<void> {
-  if (!(await isBelowLevel(flow, 'retainedServices'))) return
-  const message = `${what} needs feature level ${levelFor('retainedServices')}; upgrade the managers (skein level show); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

@@ -3,9 +3,10 @@
 import { imageText, type RetainedService, recordedImageText } from '../../model/stacks/retained-service.js'
 import type { ServicePin } from '../../protocol/contract/data/stack-memory.js'
 import type { Op } from '../../protocol/store/command.js'
+import { specsOf } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
-import { imagesGivenBy, presentSpecsOf } from './undone-builds.js'
+import { presentSpecsOf } from './own-builds.js'
 
 export function pendingImagesOf(view: StoreView, of: StackIdentity): readonly ServicePin[] {
   const present = presentSpecsOf(view, of)
@@ -30,5 +31,7 @@ export function forgetDeployedImages(view: StoreView, of: StackIdentity): readon
 function wasDeployed(view: StoreView, of: StackIdentity, { name, prepared, version }: RetainedService): boolean {
   if (prepared === undefined) return false
   const since = view.releasesOf(of).filter((release) => release.version > version && release.outcome === 'succeeded')
-  return since.some((release) => imagesGivenBy(view, release).get(name) === imageText(prepared))
+  return since.some((release) =>
+    specsOf(view, release).some((spec) => spec.name === name && imageText(spec.task) === imageText(prepared)),
+  )
 }

@@ -3,10 +3,7 @@
  * record of one deploy of a stack.
  */
 import { createHash } from 'node:crypto'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
-import type { Workflow } from '../../control/client/workflow.js'
-import { type Capability, levelFor, supports } from '../../model/capabilities.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
@@ -44,24 +41,6 @@ export function releasesOver({ call }: ClientCalls) {
   }
 }
 
-/**
- * A `catch` handler that ignores the errors of a cluster that is too old to keep releases, so that deploys and removals still
- * work there.
- */
-export function withoutHistory(error: unknown): undefined {
-  if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return undefined
-  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return undefined
-  throw error
-}
-
-export async function leaderRunsReleases(flow: Workflow): Promise<boolean> {
-  return supports(await levelOfCluster(flow, flow.call), 'submittedReleases')
-}
-
-export async function levelOfCluster({ cluster }: Workflow, call: Call): Promise<number> {
-  return (await cluster.clusterStatus(call)).level ?? 1
-}
-
 /** Identifies a call by its method, its target and the caller's request id. Undefined without that id. */
 export function requestOf(method: string, o: Call | undefined, ...target: readonly unknown[]): string | undefined {
   if (o?.requestId === undefined) return undefined
@@ -70,12 +49,4 @@ export function requestOf(method: string, o: Call | undefined, ...target: readon
     .update(JSON.stringify([method, requestId, target]))
     .digest('base64url')
     .slice(0, 27)
-}
-
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the cluster's feature level lacks the capability */
-export async function requireLevel(flow: Workflow, capability: Capability, what: string): Promise<void> {
-  const level = await levelOfCluster(flow, flow.call)
-  if (supports(level, capability)) return
-  const message = `${what} needs feature level ${levelFor(capability)}, and the cluster is at level ${level}; see skein level show`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

@@ -21,7 +21,7 @@ export function restartsOf({ services: { update, unchanged }, recreated, rebuilt
   })
 }
 
-/** Adds the databases in an image's own VOLUME. Only the cluster knows of those, and only from feature level 8. */
+/** Adds the databases in an image's own VOLUME. Only the cluster knows of those. */
 export async function restartsWithDatabases({ cluster, call }: Workflow, prepared: PreparedDeploy) {
   const restarts = restartsOf(prepared)
   const services = restarts.map(({ service }) => service)

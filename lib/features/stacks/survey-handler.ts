@@ -8,13 +8,12 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { isPath } from '../../model/data/volume.js'
-import { nodeSupports } from '../../model/level.js'
 import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
 import type { StackHostSurvey, surveyMethods } from '../../protocol/contract/stack-survey.js'
-import { membersOf, stackNodeOf, stacksMayMove } from '../../protocol/store/resources/stack/queries.js'
+import { membersOf, stackNodeOf } from '../../protocol/store/resources/stack/queries.js'
 import { mayHaveImageData } from '../../protocol/store/resources/volume/image-data.js'
 import { lastRunOf, slotsInUse, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
@@ -35,8 +34,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
       const of = { stack: request.stack, ...inNamespace(namespace) }
       // A stack in Compose mode runs on one recorded node. That node's entry gets `awaited`: the project files that have not been
       // seen there since the stack changed node.
-      const stackNode =
-        stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
+      const stackNode = membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
       const items = Array.from(store.view().nodes(), ({ id, name }): StackHostSurvey => {
         const host = hosts.find(({ node }) => node.id === id)?.response
         const found = inspections.find(({ node }) => node.id === id)?.response
@@ -55,8 +53,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
     'stacks.unnamedVolumes': async ({ project }, { namespace, signal }) => {
       // As in the survey, the volumes of other tools concern only `default`.
       const nodes = namespace === defaultNamespace ? engines.nodes() : []
-      const able = nodes.filter((node) => nodeSupports(node, 'unnamedVolumes'))
-      const responses = await engines.callAll(able, 'listUnnamedVolumes', { project }, lookUpMs, signal)
+      const responses = await engines.callAll(nodes, 'listUnnamedVolumes', { project }, lookUpMs, signal)
       const filled = responses.map(async ({ node, response: volumes }) => {
         const question = { names: volumes.map(({ name }) => name), depth: 'fresh' } as const
         const [looks] = await engines.callAll(volumes.length === 0 ? [] : [node], 'lookAtVolumes', question, 2 * lookUpMs, signal)

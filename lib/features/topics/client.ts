@@ -35,7 +35,7 @@ function checked(call: string, topic: string): string {
 }
 
 function encoded(topic: string, message: unknown): Uint8Array {
-  // Subscribers of earlier releases cannot decode a message without bytes.
+  // `undefined` would be packed as no bytes, so it is sent as null.
   const packed = packData(message ?? null, 'message', messageBytesMax)
   if (!('message' in packed)) return packed
   if (packed.sizeBytes === undefined) throw invalidOption('message', `broadcast to ${topic}: ${packed.message}`, undefined)

@@ -11,50 +11,26 @@ import { scanMessagePack } from '../../base/wire/scan.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { LabelledBacklog } from '../../model/apps/backlog-pages.js'
-import {
-  isLarge,
-  largeMessages,
-  pollMs,
-  type RelayedMessage,
-  type TopicPage,
-  tenantsBacklogBytesMax,
-} from '../../model/apps/topic.js'
+import { pollMs, type RelayedMessage, type TopicPage, tenantsBacklogBytesMax } from '../../model/apps/topic.js'
 import { backlogBytesOf, MessageBacklog } from '../../model/apps/topic-backlog.js'
 import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { topicMethods } from '../../protocol/contract/apps/topics.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
-import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { BacklogHandover, Backlogs } from './handover.js'
 
 interface TopicDeps extends Pick<ControlDeps, 'clock' | 'term'> {
-  readonly store: Pick<Store, 'view' | 'onWrite' | 'onChange'>
+  readonly store: Pick<Store, 'view' | 'onWrite'>
 }
 
-export function topicHandlers(
-  deps: TopicDeps,
-  relays: Pick<BacklogHandover<TopicRelays>, 'ready' | 'page'>,
-): Handlers<keyof typeof topicMethods> {
+export function topicHandlers(relays: Pick<BacklogHandover<TopicRelays>, 'ready' | 'page'>): Handlers<keyof typeof topicMethods> {
   return {
-    'topics.send': async (params, { namespace, deadlineMs }) => {
-      // Large messages are accepted only once all managers support them (the cluster's feature level).
-      if (params.messages.some(isLarge)) await levelReached(deps.store, [largeMessages], deps.clock, { deadlineMs })
-      return (await relays.ready()).send(namespace, params)
-    },
-    'topics.poll': async (params, { namespace, signal }) =>
-      truncateAtOversized(await (await relays.ready()).poll(namespace, params, signal), params['bytesMax?']),
+    'topics.send': async (params, { namespace }) => (await relays.ready()).send(namespace, params),
+    'topics.poll': async (params, { namespace, signal }) => await (await relays.ready()).poll(namespace, params, signal),
     'topics.handover': (params) => relays.page(params),
   }
-}
-
-/** Ends a page before a message that exceeds the subscriber's size limit. The next page skips that message, and reports a gap. */
-function truncateAtOversized(page: TopicPage, bytesMax: number): TopicPage {
-  const at = page.messages.findIndex(({ data }) => data.length > bytesMax)
-  if (at === -1) return page
-  const { index } = page.messages[Math.max(0, at - 1)] as RelayedMessage
-  return { ...page, messages: page.messages.slice(0, at), next: { ...page.next, index }, hasGap: page.hasGap || at === 0 }
 }
 
 interface RelayLabel {

@@ -8,7 +8,6 @@ import { pause } from '../../base/pause.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { type BacklogPage, fromPages, type LabelledBacklog, toPages } from '../../model/apps/backlog-pages.js'
 import type { BacklogItem } from '../../model/apps/topic-backlog.js'
-import { supports } from '../../model/capabilities.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 
 /** What a leader keeps in memory for its subscribers. */
@@ -102,16 +101,11 @@ export class BacklogHandover<State extends Backlogs> {
   async finished(): Promise<void> {
     const { raft, pool } = this.#deps
     for (const own of this.#terms.values()) {
-      if (!this.#hasLevel || raft.status().term === own.term) continue
+      if (raft.status().term === own.term) continue
       await own.inherited
       if (own.state.backlogs().length === 0) continue
       await this.#until(() => !this.#terms.has(own.term) || (own.successor !== undefined && !pool.link(own.successor)))
     }
-  }
-
-  /** Whether all managers support handovers, according to the cluster's feature level. */
-  get #hasLevel(): boolean {
-    return supports(this.#deps.store.view().cluster, 'topicHandover')
   }
 
   #current(): OwnTerm<State> {
@@ -131,7 +125,7 @@ export class BacklogHandover<State extends Backlogs> {
     const { clock, store, forward } = this.#deps
     const [from, version, endMs] = [this.#predecessor, store.appliedIndex, clock.now() + fetchMs]
     const pages: BacklogPage[] = []
-    if (from === undefined || !this.#hasLevel) return pages
+    if (from === undefined) return pages
     while (clock.now() < endMs) {
       const head = { requestId: `handover-${term}`, deadlineMs: Math.ceil(endMs - clock.now()) }
       // Subscribers get a gap for whatever is missing.

@@ -10,7 +10,7 @@ import { BacklogHandover } from './handover.js'
 export function topicsManager(deps: FeatureDeps) {
   const handover = new BacklogHandover(deps, 'topics.handover', (term) => new TopicRelays(deps, term))
   return managerFeature({
-    handlers: topicHandlers(deps, handover),
+    handlers: topicHandlers(handover),
     start: () => handover.start(),
     handedOver: () => handover.finished(),
   })

@@ -77,7 +77,7 @@ export class TopicReceiver {
       const params = {
         topics: [...this.#byTopic.keys()],
         wait: this.#poll.wait,
-        'bytesMax?': messageBytesMax,
+        bytesMax: messageBytesMax,
         ...(after && { after }),
       }
       try {

@@ -4,7 +4,7 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
-import { backlogMax, isLarge, largeMessages, type SentMessage } from '../../model/apps/topic.js'
+import { backlogMax, type SentMessage } from '../../model/apps/topic.js'
 import { MessageBacklog } from '../../model/apps/topic-backlog.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
@@ -61,7 +61,7 @@ export class TopicSender {
       await Promise.resolve() // messages sent in one turn share a batch
       const { items, last } = this.#unsent.batch(0, ({ isAbandoned }) => !isAbandoned)
       await this.#subscribed()
-      for (const run of splitBySize(items)) await this.#sendBatch(run.filter(({ isAbandoned }) => !isAbandoned))
+      await this.#sendBatch(items.filter(({ isAbandoned }) => !isAbandoned))
       while (this.#unsent.gone < last) this.#unsent.shift()
     }
     this.#busy.delete(this)
@@ -76,31 +76,9 @@ export class TopicSender {
       await this.#caller.call('topics.send', { sender: this.#id, messages }, { requestId: nanoid(), deadlineMs })
       for (const { sent } of batch) sent.resolve()
     } catch (error) {
-      const failure = batch.some(isLarge) ? asUpgradeError(error) : error
-      for (const { sent, topic } of batch) sent.reject(withoutRetryAdvice(topic, failure))
+      for (const { sent, topic } of batch) sent.reject(withoutRetryAdvice(topic, error))
     }
   }
-}
-
-/**
- * Splits the messages, in order, into batches of only large or only small ones. Below feature level 8 large messages are
- * rejected, and small ones must not fail with them.
- */
-function splitBySize(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
-  const runs: Unsent[][] = []
-  for (const message of messages) {
-    const run = runs.at(-1)
-    if (run?.[0] !== undefined && isLarge(run[0]) === isLarge(message)) run.push(message)
-    else runs.push([message])
-  }
-  return runs
-}
-
-/** A peer of an earlier release refuses a large message as an invalid parameter. */
-function asUpgradeError(cause: unknown): unknown {
-  if (!isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') || !cause.detail.option.startsWith('messages.')) return cause
-  const message = `${largeMessages.what}: this needs feature level ${largeMessages.level}, and a peer runs an earlier release; upgrade it`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
 }
 
 /** The general error calls a retry with its `requestId` safe, but every broadcast is a new message. */

@@ -10,8 +10,6 @@ import type { TrafficSample } from '../../model/tasks/usage.js'
 export const servedMin = 3
 /** Earlier requests together weigh at most this much, so that a long outage is forgotten as fast as a short one. */
 const weightMax = 20
-/** A proxy's report holds the latencies of this many seconds. */
-const reportSeconds = 2
 const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: false, atMs: 0 }
 
 /**
@@ -25,7 +23,7 @@ export function withTraffic(
   wallMs: number,
 ): LastRequests {
   const [was, failed] = [before ?? none, traffic.errorsPerSecond * seconds]
-  const served = (traffic.servedPerSecond ?? estimateServed(traffic)) * seconds
+  const served = (traffic.servedPerSecond ?? 0) * seconds
   if (failed === 0) return served === 0 ? was : { ...was, servedSince: was.servedSince + served, atMs: wallMs }
   const weight = Math.round(was.servedSince) >= servedMin ? 0 : Math.min(1, weightMax / (was.failed + was.served))
   return {
@@ -35,16 +33,4 @@ export function withTraffic(
     isMixed: served > 0,
     atMs: wallMs,
   }
-}
-
-/**
- * Estimates the successes per second for an older proxy, which does not report them. Requests are counted on arrival, so one that
- * hangs must not be taken for a success.
- */
-function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: TrafficSample): number {
-  // `latencies` is a histogram of the finished requests, as alternating bucket numbers and counts.
-  const ended = latencies.reduce((sum, count, at) => sum + (at % 2) * count, 0)
-  if (ended > 0 && errorsPerSecond === 0) return ended / reportSeconds
-  if (inFlight === 0) return Math.max(0, requestsPerSecond - errorsPerSecond)
-  return Math.max(0, Math.round(ended - errorsPerSecond * reportSeconds)) / reportSeconds
 }

@@ -6,7 +6,6 @@ import { posix } from 'node:path'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
 import { isPath, sourceOf } from '../../model/data/volume.js'
-import { nodeSupports } from '../../model/level.js'
 import { volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
@@ -24,7 +23,7 @@ export function holdsDatabase(deps: Deps, name: string): Promise<boolean> {
 /** @param source A volume's name in the engine, or a path. */
 export async function hasDatabaseFiles({ store, engines }: Deps, nodeId: string, source: string): Promise<boolean> {
   const node = store.view().node(nodeId)
-  if (node?.state !== 'ready' || !nodeSupports(node, 'databaseFolders')) return false
+  if (node?.state !== 'ready') return false
   const places = folders.flatMap((each) => databaseMarkers.map((file) => ({ source, folder: posix.join(each, file) })))
   // A node can search a volume, but not a host directory. Without a response, the deploy still warns.
   const search = { names: [source], depth: 'fresh' } as const

@@ -8,7 +8,7 @@ import { type CommandWriter, withoutDeployFence } from '../../control/manager/ap
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
-import { hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import type { BindOp } from './transfers/rebind.js'
 
@@ -54,9 +54,8 @@ export async function withdrawBinding(
 ): Promise<() => Promise<unknown>> {
   const { node, hasData, mark, awaits, automatic } = view.volume(name) ?? {}
   // Nothing is withdrawn for a binding without data, one that skein created for an image's VOLUME or an anonymous volume
-  // (`automatic`), or one that a restore has partly overwritten. Nor is it if the managers are too old to record fingerprints of
-  // data (`mark`).
-  if (node === undefined || !hasData || automatic || awaits === 'restore' || !hasMarks(view)) return async () => undefined
+  // (`automatic`), or one that a restore has partly overwritten.
+  if (node === undefined || !hasData || automatic || awaits === 'restore') return async () => undefined
   // Derive new request ids. The caller's id is reserved for the final write, or a retry would be treated as done too early.
   const bind = (step: string, data: Pick<BindOp, 'hasData' | 'mark' | 'awaits'>, call = context) =>
     submit([{ op: 'volume.bind', name, node, ...data }], {

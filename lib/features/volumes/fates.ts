@@ -124,7 +124,7 @@ function fateOn(view: StoreView, task: SlotRef, location: StorageLocation, opera
   const fate = fateOf(location, operation)
   const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && location.kind !== 'anonymous'
   if (isLeaving && (volumeOwnersOfTask(view, task).length > 0 || !mayRunElsewhere(view, task, node))) return 'waits'
-  if (recordsSlotVolumes(view, node) || location.kind === 'volume' || location.kind === 'directory') return fate
+  if (recordsSlotVolumes(node) || location.kind === 'volume' || location.kind === 'directory') return fate
   // Such a node deletes an anonymous volume with its container.
   const isCopy = operation === 'snapshot' || operation === 'backup'
   if (fate === 'retired' || (location.kind === 'compose-anonymous' && !isCopy)) return 'erased'

@@ -9,7 +9,6 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
-import { supports } from '../../model/capabilities.js'
 import { isCopyVolume } from '../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../model/data/mount.js'
 import { isSlotVolume, withoutEngineName } from '../../model/data/slot-volume.js'
@@ -42,7 +41,7 @@ import { unboundVolumesIn } from '../../protocol/store/resources/namespace/volum
 import { overtakingOfRemoval } from '../../protocol/store/resources/release/fence-ops.js'
 import { rejectBusy, transferBusyError } from '../../protocol/store/resources/transfer/ends.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, hasMarks, namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { changedData } from './changed-data.js'
@@ -196,7 +195,7 @@ export async function bindingsFor(
     planned.push(plannedIn(store.view(), namespace, was?.id ?? '', spec))
   }
   const adopted = await adoptVolumes(store.view(), engines, planned)
-  return hasMarks(store.view()) ? [...adopted, ...reserveOps(store.view(), planned, adopted)] : adopted
+  return [...adopted, ...reserveOps(store.view(), planned, adopted)]
 }
 
 /**
@@ -291,7 +290,7 @@ async function bindingFor(
   const isConfirmed =
     volumeOwnerOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, inspection.mark)
   if (!isConfirmed) return { ...bind, mark: inspection.mark, awaits: 'writers' }
-  const acceptsWriters = !empty && inspection.writers.length > 0 && supports(store.view().cluster, 'acceptedWriters')
+  const acceptsWriters = !empty && inspection.writers.length > 0
   return { ...bind, mark: inspection.mark, ...(acceptsWriters && { acceptsWriters }) }
 }
 

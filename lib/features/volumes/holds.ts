@@ -73,7 +73,7 @@ export class VolumeHolds {
   }
 
   #nodes(): readonly Node[] {
-    return this.#deps.engines.nodes().filter((node) => recordsSlotVolumes(this.#deps.store.view(), node))
+    return this.#deps.engines.nodes().filter(recordsSlotVolumes)
   }
 
   async #sendHolds(nodes: readonly Node[], signal?: AbortSignal): Promise<void> {

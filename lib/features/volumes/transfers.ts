@@ -11,7 +11,6 @@ import type { ClientCalls } from '../../control/client/calls.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { undoHint } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
-import { transferReasonOf } from '../../model/legacy-text/transfer.js'
 import { describeTransferReason } from '../../model/reasons/transfer.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
@@ -129,7 +128,7 @@ export async function awaitTransfer(calls: ClientCalls, first: VolumeTransfer, o
         : transfer.undo
           ? `; ${undoHint(transfer.undo)}`
           : ''
-    const cause = transfer.cause ?? transferReasonOf(transfer)
+    const { cause } = transfer
     if (failedTask !== undefined && cause?.code === 'task-failed') throw ended(`${name} is on ${to} now, but ${reason}${back}`)
     if (clock.now() >= endMs)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', `${what} is still ${phase}, and continues in the background`, {

@@ -10,7 +10,6 @@ import { rename } from '../../base/storage/busy-files.js'
 import { notifyListener } from '../../base/user-code.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
-import { isCopyPath } from '../../model/data/files.js'
 import { rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import {
   type ExportCall,
@@ -110,7 +109,7 @@ export function archivesOver(
       const remote = await RemoteIndex.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
       const changes = changesOfTar(await unzipped(archive, o.onBytes?.bind(o)), remote, {
         allowsOutsideLinks: o.outsideLinks ?? false,
-        destination: remote.destination ?? { isSent: isCopyPath(name) },
+        ...(remote.destination && { destination: remote.destination }),
         onWarning: warnerOf(o, 'volume'),
       })
       let offset = 0

@@ -4,9 +4,8 @@ import { isOrdinary } from '../../control/manager/controllers/health.js'
 import type { Controller } from '../../control/manager/controllers/leadership.js'
 import { lookUpMs, type NodeEngines } from '../../control/manager/engines/engines.js'
 import { isPath, sourceOf, unseenMark } from '../../model/data/volume.js'
-import { nodeSupports } from '../../model/level.js'
 import type { Op } from '../../protocol/store/command.js'
-import { boundVolumesOfTask, hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 
 /**
  * The delay before a round. A shorter one batches fewer changes, but until the round, the replacement of a new volume would go
@@ -32,7 +31,7 @@ export function volumeController(deps: ControlDeps): Controller {
     },
     gatherMs: firstPauseMs,
     async round(round) {
-      const nodes = engines.nodes().filter((node) => nodeSupports(node, 'volumeMarks'))
+      const nodes = engines.nodes()
       // A node that fails is asked again in the next round.
       const work = nodes.map(({ id }) => markData(engines, id, round))
       const results = await Promise.allSettled(work)
@@ -45,7 +44,6 @@ export function volumeController(deps: ControlDeps): Controller {
 
 /** Resolves with false if some data is still to appear. */
 async function markData(engines: NodeEngines, node: string, { view, signal, submit }: ControllerRound): Promise<boolean> {
-  if (!hasMarks(view)) return true
   const unmarked = [...view.volumes()].filter(({ name, mark }) => mark === undefined && volumeOwnerOf(view, name)?.node === node)
   const tasks = unmarked.length === 0 ? [] : [...view.tasksOfNode(node)]
   const usedIn = (state: string) =>

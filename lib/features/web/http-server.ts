@@ -31,6 +31,7 @@ const statusOfCode: Readonly<Record<string, number>> = {
   ERR_SKEIN_FORBIDDEN: 403,
   ERR_SKEIN_NOT_FOUND: 404,
   ERR_SKEIN_PRECONDITION: 409,
+  ERR_SKEIN_VERSION_CONFLICT: 409,
   ERR_SKEIN_TOO_LARGE: 413,
 }
 

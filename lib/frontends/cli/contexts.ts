@@ -12,7 +12,7 @@ import { homeIn } from '../../base/paths.js'
 import { pause } from '../../base/pause.js'
 import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import { retryWhileBusy } from '../../base/storage/busy-files.js'
-import { decodeText } from '../../base/text/decode-text.js'
+import { decodeText, intactText } from '../../base/text/decode-text.js'
 import { namespaceForm } from '../../model/tenants/namespace.js'
 import type { CliDeps } from './deps.js'
 
@@ -73,15 +73,18 @@ export function contextsFile({ env }: EnvDeps): string | undefined {
 export function readContexts(deps: EnvDeps): SavedContexts {
   const file = contextsFile(deps)
   if (file === undefined) return { contexts: [] }
+  let reason: string
   try {
-    return v.parse(fileSchema, JSON.parse(decodeText(readFileSync(file)).text))
+    const text = intactText(decodeText(readFileSync(file)))
+    if (typeof text === 'string') return v.parse(fileSchema, JSON.parse(text))
+    reason = `it ${text.why}`
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException
     // After `sudo -u`, HOME may still be the home of another user, whose contexts are not ours.
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES') return { contexts: [] }
-    const reason = syscall === undefined ? 'it is not a list of contexts' : messageOf(error)
-    throw new SkeinError('ERR_SKEIN_CORRUPT', `${file}: ${reason}; fix or delete it, or use --connect or --dir`, { file })
+    reason = syscall === undefined ? 'it is not a list of contexts' : messageOf(error)
   }
+  throw new SkeinError('ERR_SKEIN_CORRUPT', `${file}: ${reason}; fix or delete it, or use --connect or --dir`, { file })
 }
 
 /** Reads and writes under a lock, so that two commands at once lose no change. Returns and throws as `writeContexts` does. */

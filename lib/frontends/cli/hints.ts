@@ -59,6 +59,9 @@ export const commandEquivalents: Readonly<Record<string, readonly string[]>> = {
   'config get-contexts': ['context ls'],
   'set, kv set': ['kv put KEY VALUE'],
   'snapshot, snapshots': ['volume snapshot create VOLUME', 'volume snapshot ls'],
+  'volume copy': ['volume snapshot create VOLUME'],
+  'volume copies': ['volume snapshot ls'],
+  'volume discard': ['volume snapshot rm SNAPSHOT'],
   'volume snapshot restore': ['volume restore VOLUME'],
 }
 

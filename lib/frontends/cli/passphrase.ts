@@ -11,6 +11,7 @@ export async function passphraseOf({ deps }: CliSession): Promise<string> {
 /** @param hint The advice to give if the line is empty. */
 export async function lineOfStdin(deps: CliDeps, hint: string): Promise<string> {
   if (deps.isTyped) deps.stderr.write('passphrase (visible as you type): ')
+  // Existing backups and keys are encrypted with exactly this reading of the bytes.
   const [line = ''] = Buffer.from(await deps.readStdin({ line: true }))
     .toString()
     .split(/\r?\n/)

@@ -5,8 +5,9 @@
  * That client sends the data first, and writes the services afterwards. The first step labels `NAME` with the generation that has
  * the data. The second reads the label, and points the services at that generation.
  */
-import { generationsOf } from '../../features/stacks/compose/generations.js'
+
 import type { PayloadKind } from '../../model/data/payload.js'
+import { generationsOf } from '../../model/stacks/generations.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'

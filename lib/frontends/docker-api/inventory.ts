@@ -3,7 +3,7 @@
  * they return those named in service specs.
  */
 import { createHash } from 'node:crypto'
-import { isOneOf } from '../../base/errors.js'
+import { isSkeinError } from '../../base/errors.js'
 import { isPath } from '../../model/data/volume.js'
 import { hasTemplate } from '../../model/tasks/task-templates.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -91,10 +91,7 @@ async function servicesOf({ reads, cluster }: DockerApiDeps): Promise<readonly S
   return (await reads.get('services', () => cluster.services.list())).items
 }
 
-/**
- * Ignores expected refusals: a worker's credentials can list neither images nor volumes, and a cluster below feature level 5 has
- * no built-in registry.
- */
+/** A worker's credentials can list neither images nor volumes. */
 function unlessRejected(error: unknown): undefined {
-  if (!isOneOf(error, ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_PRECONDITION'])) throw error
+  if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
 }

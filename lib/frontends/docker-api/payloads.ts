@@ -3,9 +3,9 @@
  */
 
 import { isSkeinError } from '../../base/errors.js'
-import { namesUsed } from '../../features/stacks/compose/generations.js'
 import type { PayloadKind } from '../../model/data/payload.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
+import { namesUsed } from '../../model/stacks/generations.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Configs, Secret, Secrets } from '../../protocol/contract/data/payloads.js'
 import { bytes, mapOf, string, struct } from './decode.js'

@@ -2,7 +2,7 @@
  * Finds out what the Docker API server's credential may read, and redacts responses to match. The cluster itself rejects
  * operations that are not permitted.
  */
-import { isOneOf } from '../../base/errors.js'
+
 import { hiddenValue, isPrivateLabel, redactValues as withoutSpecValues } from '../../model/tenants/hidden.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
@@ -21,11 +21,7 @@ export function rightsOf(cluster: Cluster): () => Promise<CallerPermissions> {
   let known: CallerPermissions | undefined
   return async () => {
     if (known !== undefined) return known
-    const key = await cluster.access.self().catch((error: unknown) => {
-      // A cluster below level 5 has no access keys.
-      if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_PRECONDITION'])) return undefined
-      throw error
-    })
+    const key = await cluster.access.self()
     known = {
       isConfined: key?.reach === 'namespace',
       seesValues: key === undefined || key.role === 'deployer' || key.role === 'admin',

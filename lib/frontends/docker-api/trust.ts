@@ -1,6 +1,5 @@
 /** The cluster's root certificate, as Docker shows it for the swarm and for each node. */
 import { X509Certificate } from 'node:crypto'
-import { isSkeinError } from '../../base/errors.js'
 import type { CertificateAuthority } from '../../protocol/contract/authority.js'
 import type { DockerApiDeps } from './route.js'
 
@@ -23,12 +22,7 @@ export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () =>
   let cached: { readonly trust: SwarmTlsInfo; readonly untilMs: number } | undefined
   const read = async (): Promise<SwarmTlsInfo> => {
     // An access key that is limited to one namespace skips this cluster-wide call.
-    const authority = (await rights()).isConfined
-      ? undefined
-      : await cluster.ca.show({ certificates: true }).catch((error: unknown) => {
-          if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return undefined // a manager before release 0.5.0
-          throw error
-        })
+    const authority = (await rights()).isConfined ? undefined : await cluster.ca.show({ certificates: true })
     cached = { trust: trustIn(authority), untilMs: clock.now() + cacheMs }
     return cached.trust
   }

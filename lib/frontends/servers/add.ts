@@ -29,6 +29,7 @@ import {
   withManagers,
 } from './fleet.js'
 import { type InspectedServer, inspectServer } from './inspect.js'
+import { rejectOldManagers, tooOldError, whyTooOld } from './old-cluster.js'
 import { checkOptionNames } from './options/names.js'
 import { isManager, planServers, type ServerWork } from './plan.js'
 import { withTargets } from './records.js'
@@ -196,12 +197,19 @@ async function findCluster(
   const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm ${target} --purge`
   if (o.context === undefined && managers.length === 0) throwIfAny([serverError(target, 'other-cluster', message)])
   // Stopped managers are started by the plan.
-  if (running === undefined && managers.length > 0) return { cluster: { id: identity?.cluster, nodes: undefined } }
+  if (running === undefined && managers.length > 0) {
+    rejectOldManagers(managers)
+    return { cluster: { id: identity?.cluster, nodes: undefined } }
+  }
   await using client = await connectTo(o.context ?? (await borrowKey(running as InspectedServer, o)), o).catch((error: Error) => {
+    rejectOldManagers(managers, error)
     const hint = "\nif the context's cluster is gone, or these servers are for another, add --new-context NAME"
     throw Object.assign(error, { message: error.message + (managers.length === 0 ? hint : '') })
   })
-  const [{ cluster: id }, { items, stale }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
+  const [{ cluster: id, level = 1 }, { items, stale }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
+  // A new manager would cut the old nodes off as soon as it leads.
+  const tooOld = stale ? undefined : whyTooOld(level, items)
+  if (tooOld !== undefined) throw tooOldError(`cluster ${id}`, tooOld)
   // Requesting a join string tests both that the key may add nodes and that the cluster has a leader.
   try {
     await client.invite('worker', { deadlineMs: 10_000 })

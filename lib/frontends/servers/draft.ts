@@ -6,12 +6,12 @@
  * its systemd unit: `isOwn` if skein wrote it, and with `manual` if it runs a skein that npm installed.
  */
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
-import { compareVersions } from '../../base/version.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerInfo } from './inspect.js'
 import { setupOf } from './install.js'
 import { folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
+import { isTooOld } from './old-cluster.js'
 import { changeFlags, checkFlags, flagValue, inheritedSettings, type ServerSettings, usesAcme, webPorts } from './settings.js'
 import { changeEnv, expandUnitArgs, readEnv, serverPaths, systemdLiteral, unitFiles } from './unit.js'
 
@@ -71,8 +71,6 @@ export interface ServerDraft extends NodeIdentity {
 }
 
 const defaultPort = 7470
-/** Older workers cannot renew an expired certificate with a join string. */
-const firstRenewingVersion = '0.8.0'
 
 export function isMember({ identity }: ServerInfo, cluster: ServerPlanInput['cluster']): boolean {
   return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
@@ -118,8 +116,9 @@ function draft(
   )
   const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
   const present = adoptAs ?? current ?? ''
-  const isTooOld = hasExpired(info, planInput) && compareVersions(present, firstRenewingVersion) < 0
-  const folder = isInstalled && !planInput.switchesVersion && !isTooOld ? present : folderOf(build.skein, info, planInput)
+  // It must join again, and a cluster of this release refuses its version.
+  const isRefused = hasExpired(info, planInput) && isTooOld(present)
+  const folder = isInstalled && !planInput.switchesVersion && !isRefused ? present : folderOf(build.skein, info, planInput)
   const wanted = { [serverPaths.env]: envText, ...unitFiles({ ...setupOf(info, folder), flags }) }
   // An adopted installation that orders certificates has brought its own acme-client.
   const lacksAcme = info.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))

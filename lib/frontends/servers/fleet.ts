@@ -27,7 +27,6 @@ export interface ServerContext {
   readonly targets: readonly string[]
   /**
    * By target, the id of its node. It identifies a server that no longer responds.
-   * @since 0.7.0
    */
   readonly nodes?: Readonly<Record<string, string>> | undefined
 }

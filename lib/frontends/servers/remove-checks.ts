@@ -54,10 +54,8 @@ export async function checkDrain(client: Client, { target, node }: LeavingServer
   const result = { blockers: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
   if (node === undefined || node.state === 'down') return result
   const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
-    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) result.blockers.push(error)
-    else if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-      result.notes.push(`the leader's release cannot check whether the tasks of ${node.name} fit elsewhere`)
-    else throw error
+    if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
+    result.blockers.push(error)
     return []
   })
   for (const plan of plans) {

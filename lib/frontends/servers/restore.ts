@@ -16,7 +16,7 @@ import { type Shell, serverError } from './ssh.js'
 export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<RestoreVolumesOptions, 'onProgress'> {
   /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
   readonly rehearse?: boolean | undefined
-  /** Keeps the jobs that had completed from running again. Default false. */
+  /** Keeps the work that had completed from running again. Default true. */
   readonly skipCompletedJobs?: boolean | undefined
 }
 

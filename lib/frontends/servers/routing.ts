@@ -3,7 +3,6 @@
  * unit is unchanged, so nothing restarts.
  */
 import { isSkeinError } from '../../base/errors.js'
-import { supports } from '../../model/capabilities.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -13,8 +12,6 @@ import type { RoutingWork } from './routing-plan.js'
 import { serverPaths } from './unit.js'
 
 export async function hasRoutedNetwork(client: Client): Promise<boolean> {
-  const { level = 1 } = await client.clusterStatus()
-  if (!supports(level, 'routedNetworks')) return false
   const { items } = await client
     .namespace(allNamespaces)
     .networks.list()

@@ -152,22 +152,21 @@ PATH=$PATH:$version/bin exec "$version/bin/node" "$version/dist/npm/cli.js" "$@"
 `
 }
 
-function serviceLines({ folder }: UnitSetup): string {
-  // Releases before 0.6.0 never report that they are ready.
-  const notify = /^0\.[1-5]\./.test(folder) ? '' : 'Type=notify\nNotifyAccess=all\nTimeoutStartSec=300\n'
-  return `${notify}# A task that runs out of memory ends alone.
+const serviceLines = `Type=notify
+NotifyAccess=all
+TimeoutStartSec=300
+# A task that runs out of memory ends alone.
 OOMPolicy=continue
 EnvironmentFile=-${serverPaths.env}
 EnvironmentFile=-${serverPaths.firstStart}
 ExecStartPost=+/bin/rm -f ${serverPaths.firstStart}`
-}
 
 function dropInText(setup: UnitSetup, { program, flags, startFile, env }: UnitText): string {
   // The manual's units find skein's command on the PATH. Their own line stays in force until a setting changes.
   const isRetained =
     program.join(' ') === '/usr/bin/env skein' && env.PATH === undefined && joinWords(flags) === joinWords(setup.flags)
   const start = `ExecStart=\nExecStart=${serverPaths.command} up ${joinWords(setup.flags)}\n`
-  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines(setup)}\n${isRetained && startFile !== serverPaths.dropIn(setup.name) ? '' : start}`
+  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines}\n${isRetained && startFile !== serverPaths.dropIn(setup.name) ? '' : start}`
 }
 
 function unitText(setup: UnitSetup): string {
@@ -188,7 +187,7 @@ SupplementaryGroups=docker
 AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE CAP_KILL
 StateDirectory=skein
 StateDirectoryMode=0700
-${serviceLines(setup)}
+${serviceLines}
 # A server that has lost its directory must not found a second cluster.
 ExecStartPre=/bin/sh -c '[ -e "$$0/identity.json" ] || [ -e ${serverPaths.firstStart} ] || [ -n "$$SKEIN_JOIN" ] || { echo "$$0 holds no peer; run skein server add again, or skein restore"; exit 1; }' ${dir}
 ExecStart=${serverPaths.command} up ${joinWords(setup.flags)}

@@ -64,7 +64,7 @@ export async function switchBack(server: InspectedServer, awaitReturn: () => Pro
     // Release 0.N understands level N. A manager's directory is never rolled back, because the manager would forget its votes.
     if (format > Number(/^0\.(\d+)\./.exec(previous)?.[1] ?? format))
       return `${target} is not switched back, because the feature level has been raised and ${previous} cannot open ${dir} any more`
-    // The unit comes first. Under a newer unit, a release before 0.6.0 would never count as started.
+    // The unit comes first, because the earlier release may not start under a newer one.
     await writeFiles(server.shell, filesBefore(server, previous))
     await switchTo(server, previous, {})
     await restartPeerUnit(server)

@@ -47,6 +47,7 @@ import {
   nodeSource,
   nodeWarnings,
 } from './node-source.js'
+import { isTooOld, rejectOldManagers, tooOldError, whyTooOld } from './old-cluster.js'
 import { checkOptionNames } from './options/names.js'
 import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
@@ -102,7 +103,7 @@ const versionBytes = 300 * 2 ** 20
  * Backs up the cluster, holds its feature level, and switches the context's servers to this version of skein, one at a time and
  * the leader last. A server that does not rejoin is switched back, and the call rejects. Call it again to resume after an
  * interruption. A server that already has this version is still switched if its Node changes, or if its systemd unit is outdated.
- * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade` and others), ERR_SKEIN_UNREACHABLE
+ * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade`, `too-old` and others), ERR_SKEIN_UNREACHABLE
  */
 export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   checkOptionNames('upgradeServers', o)
@@ -123,12 +124,19 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   // The cluster may have no quorum until an interrupted switch is undone. `previous` is the earlier folder of a server whose
   // switch has been neither confirmed nor undone.
   const begun = servers.filter(({ running }) => running.previous !== undefined)
+  for (const { info, running } of begun)
+    if (isTooOld(running.previous)) throw tooOldError(info.target, `its switch from ${running.previous} was interrupted`)
   const broken = begun.find(({ running }) => running.pid === undefined)
   if (broken !== undefined) return await undoSwitch(broken, o)
-  await using client = await connectTo(o.context, o).catch((error) => (begun.length > 0 ? undefined : Promise.reject(error)))
+  await using client = await connectTo(o.context, o).catch((error: unknown) => {
+    rejectOldManagers(servers, error)
+    return begun.length > 0 ? undefined : Promise.reject(error)
+  })
   if (client === undefined) return await undoSwitch(begun[0] as InspectedServer, o)
 
   const [{ cluster, level = 1 }, { items: nodes }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
+  const tooOld = whyTooOld(level, nodes)
+  if (tooOld !== undefined) throw tooOldError(`cluster ${cluster}`, tooOld)
   const jobs = servers.map((server) => ({
     ...server,
     node: nodes.find(({ id }) => id === server.info.identity?.node) as Node,
@@ -288,8 +296,8 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
 }
 
 /**
- * Returns the reasons why the node cannot safely restart now. Managers before 0.6.0 do not know which nodes can reach each other,
- * so connections are tested from the servers over SSH.
+ * Returns the reasons why the node cannot safely restart now. The managers may have no result for some connections, so these
+ * are also tested from the servers over SSH.
  */
 async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Job[]): Promise<string[]> {
   const [{ findings }, { items: nodes }] = await Promise.all([client.doctor({ node: node.id }), client.nodes.list()])

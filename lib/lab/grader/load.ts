@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { SkeinError } from '../../base/errors.js'
 import { seededRandom } from '../../base/random.js'
 import { decodeText } from '../../base/text/decode-text.js'
 import type { GlobalsProvider } from './globals.js'
@@ -72,5 +73,8 @@ function lineOfSyntaxError(path: string): string | undefined {
 }
 
 function textOf(path: string): string {
-  return decodeText(readFileSync(path)).text
+  const content = decodeText(readFileSync(path))
+  // A student's comments may have invalid bytes.
+  if ('text' in content) return content.text
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${basename(path)}: ${content.why}`, { option: 'file', got: path })
 }

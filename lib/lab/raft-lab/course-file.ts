@@ -4,7 +4,7 @@
  */
 import { open } from 'node:fs/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { decodeText } from '../../base/text/decode-text.js'
+import { textOfFile } from '../../base/text/decode-text.js'
 import { type Challenge, type ChallengeGoal, challengeDefaults } from './challenges.js'
 import { evaluateChallenge } from './check-link.js'
 import { builtInCourse, type Course } from './course.js'
@@ -46,7 +46,7 @@ export async function readCourse(path: string): Promise<Course> {
   }
   const bytes = Buffer.concat(chunks)
   // Decoding could shrink a file that was cut off to below the limit.
-  return parseCourse(bytes.length > fileBytesMax ? bytes.toString() : decodeText(bytes).text, path)
+  return parseCourse(bytes.length > fileBytesMax ? bytes.toString() : textOfFile(bytes, path, 'course'), path)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, whose message begins with `FILE:LINE:` */

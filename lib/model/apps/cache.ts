@@ -1,7 +1,4 @@
-/**
- * The limits and wire messages of the key-value cache for apps, which the leader keeps in memory. It needs the capability
- * `cache`. See docs/guides/cache.md.
- */
+/** The limits and wire messages of the key-value cache for apps, which the leader keeps in memory. See docs/guides/cache.md. */
 
 /** The setting `cacheBytes`. The smallest cache still holds the largest value. */
 export const cacheBytesRange = { least: 2 * 1024 ** 2, usual: 64 * 1024 ** 2, most: 1024 ** 3 } as const
@@ -37,18 +34,18 @@ export interface KeyPage {
   readonly next?: KeyCursor
 }
 
-/** Null is a miss, and the result of every operation without the capability `cache`. */
+/** Null is a miss. */
 export interface CacheResults {
   readonly get: Uint8Array | null
   readonly reserve: Uint8Array | string | null
   /** True if the value was stored. */
-  readonly set: boolean | null
+  readonly set: boolean
   readonly fill: boolean | null
   /** True if the key had a value. */
-  readonly delete: boolean | null
+  readonly delete: boolean
   /** True if entries remain, so that the caller must ask again. */
-  readonly clear: boolean | null
-  readonly keys: KeyPage | null
+  readonly clear: boolean
+  readonly keys: KeyPage
 }
 
 export type CacheResult = CacheResults[keyof CacheResults]
@@ -72,8 +69,7 @@ export interface CacheBatch {
 export interface CacheResponse {
   /** The results of the first operations. The others have not run, because the response is full or a `set` had no valid permit. */
   readonly results: readonly CacheResult[]
-  /** Absent without the capability `cache`. */
-  readonly pass?: string
+  readonly pass: string
 }
 
 /** These operations examine all entries of a namespace, so each ends its batch. */

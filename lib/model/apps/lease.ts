@@ -24,18 +24,15 @@ export interface LeaseRecord extends InNamespace {
    * cannot be renewed.
    */
   readonly fenceBase: number
-  /** The id of the task in which the process works on a queue. Needs level 6. */
+  /** The id of the task in which the process works on a queue. */
   readonly task?: string
-  /**
-   * The queue workers, and the claim tickets of cron jobs, that have announced a stop but may still be running work. Needs level
-   * 8.
-   */
+  /** The queue workers, and the claim tickets of cron jobs, that have announced a stop but may still be running work. */
   readonly stopping?: readonly string[]
-  /** Set if a job handler may block the lease's renewals, and its worker follows the rules for such handlers. Needs level 8. */
+  /** Set if a job handler may block the lease's renewals, and its worker follows the rules for such handlers. */
   readonly mayBlock?: true
   /**
    * `registered`: the app has work to do when its process stops. `releasing`: the process is stopping, and the holder of a lock or
-   * duty may still write. `running`: the app's last work runs too. Needs level 10.
+   * duty may still write. `running`: the app's last work runs too.
    */
   readonly lastWork?: (typeof lastWorkStates)[number]
 }
@@ -102,7 +99,7 @@ export interface WorkRun {
   readonly forMs?: number
   readonly endedMs?: number
   readonly error?: string
-  /** A stop cut this lost run short, so it does not count against the limit on starts. From level 8 on. */
+  /** A stop cut this lost run short, so it does not count against the limit on starts. */
   readonly isInterrupted?: true
 }
 
@@ -135,11 +132,11 @@ export interface DutyRecord extends InNamespace {
   readonly sinceMs: number
   /** Newest first. */
   readonly runs: readonly WorkRun[]
-  /** Newest first. Recorded from level 5 on. */
+  /** Newest first. Absent in a row that was stored below level 5. */
   readonly skips?: readonly SkippedRange[]
   /** Covers every scheduled time that was ever started. Ascending. */
   readonly started: readonly ScheduledRange[]
-  /** When a run outside the timetable was requested. Absent once that run has started. From level 5 on. */
+  /** When a run outside the timetable was requested. Absent once that run has started. */
   readonly requestedMs?: number
   /** The timetable of the latest holder. */
   readonly timetable?: Timetable

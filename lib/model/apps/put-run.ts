@@ -1,7 +1,6 @@
 /**
  * Batching of key-value puts. A client numbers the request ids of its puts, as `PREFIX~NUMBER`. Puts with consecutive ids that
- * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item. Runs are used once
- * all managers support the capability `putRuns`.
+ * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item.
  */
 
 /** The number of ids per prefix. It bounds the runs that a lookup has to search. */

@@ -1,18 +1,11 @@
 /** The wire format and limits of pub/sub topics. The leader keeps a backlog of recent messages, which subscribers long-poll. */
 
-import { levelFor } from '../capabilities.js'
 import type { NamespaceRef } from '../tenants/namespace.js'
 
 export const messageBytesMax = 1024 * 1024
 
-/** The limit before feature level 8. Subscribers of earlier releases cannot decode a larger message. */
+/** The size of the parts in which `skein/socket.io` sends a larger message. */
 export const smallMessageBytesMax = 64 * 1024
-
-export const largeMessages = { what: 'a message over 64 KiB', level: levelFor('largeMessages') } as const
-
-export function isLarge({ data }: Pick<SentMessage, 'data'>): boolean {
-  return data.length > smallMessageBytesMax
-}
 
 /** The most messages in one call or response. */
 export const batchMessagesMax = 1_000

@@ -1,7 +1,6 @@
 /**
  * A blob is an image layer, an image configuration or uploaded files, stored on nodes and identified by its digest. The Raft log
- * records only the metadata and which nodes hold a replica, never the bytes. Blobs need all managers to support the capability
- * `blobs`.
+ * records only the metadata and which nodes hold a replica, never the bytes.
  */
 
 import type { TaskTemplate } from '../spec/service.js'

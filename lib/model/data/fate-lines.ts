@@ -10,10 +10,7 @@ import type { DataFate, DataOperation } from './fates.js'
 /** A service with many replicas would fill the screen. */
 const linesMax = 10
 
-/**
- * Asks the cluster for the preview. Returns no lines if that fails, as it does with older managers (below feature level 8), so
- * that the command itself can proceed.
- */
+/** Asks the cluster for the preview. Returns no lines if that fails, so that the command itself can proceed. */
 export async function dataLinesOf<Options>(
   volumes: { plan(operation: DataOperation, o: Options): Promise<readonly DataFate[]> },
   operation: DataOperation,

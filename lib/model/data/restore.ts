@@ -1,8 +1,7 @@
 /**
  * Helpers for restoring a volume over existing data. Such a restore has steps called legs: `fetch` brings the snapshot to the
  * node, `save` takes an undo snapshot of the current data, and `write` overwrites that data. After a failure or cancellation,
- * `revert` writes the undo snapshot back. A `Transfer` is the restore's replicated record. Legs need all managers to support the
- * capability `restoreSafeguards`.
+ * `revert` writes the undo snapshot back. A `Transfer` is the restore's replicated record.
  */
 
 import { ageText, type RestoreLeg, type RestoreSafeguards, type Transfer } from './transfer.js'

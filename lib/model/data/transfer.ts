@@ -35,7 +35,7 @@ export interface TransferPart {
   readonly overwrites?: boolean
   /** For a restore of some of a copy's parts: the position of this part in the copy. */
   readonly index?: number
-  /** For a restore of a retired volume: that volume's name in the engine. From level 8. */
+  /** For a restore of a retired volume: that volume's name in the engine. */
   readonly origin?: string
 }
 
@@ -72,15 +72,15 @@ export interface TransferPlan {
   readonly keep?: number
   /** For a scheduled copy: the wall clock time at which it began. */
   readonly scheduledAtMs?: number
-  /** For a restore over existing data, from level 6. */
+  /** For a restore over existing data. */
   readonly safeguards?: RestoreSafeguards
   /** For a restore: what its operator should know before a task stops. */
   readonly warnings?: readonly string[]
-  /** For a move, from level 8: the stack that changes its node with the data, and those of its project files that `to` has. */
+  /** For a move: the stack that changes its node with the data, and those of its project files that `to` has. */
   readonly stack?: InNamespace & { readonly stack: string; readonly has: readonly string[] }
 }
 
-/** What it took to make a snapshot. From level 7. */
+/** What it took to make a snapshot. */
 export interface SnapshotCosts {
   /** How long the tasks were paused. If the last pass was repeated, the longest of the pauses. */
   readonly pausedMs?: number
@@ -109,7 +109,7 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly leg?: RestoreLeg
   /** How the restore ends after its `revert`. */
   readonly outcome?: { readonly phase: 'failed' | 'cancelled'; readonly reason: string }
-  /** For a snapshot: it is pinned, and retention deletes no other snapshot because of it. From level 8, as is the next field. */
+  /** For a snapshot: it is pinned, and retention deletes no other snapshot because of it. */
   readonly isPinned?: boolean
   /** For a finished manual snapshot: the ids of the snapshots that retention has deleted because of it. */
   readonly displaced?: readonly string[]
@@ -142,7 +142,7 @@ export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   readonly keep?: number
   /** Of a `copy`: whether a schedule took it. Absent below level 7, and with `isFound`. */
   readonly isScheduled?: boolean
-  /** Of a `copy`: retention neither deletes nor counts it. From level 8. */
+  /** Of a `copy`: retention neither deletes nor counts it. */
   readonly isPinned?: boolean
   /** Of a `copy`: the cluster knows it only from the metadata on its node. */
   readonly isFound?: boolean
@@ -154,7 +154,7 @@ export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   readonly isTried?: boolean
   /** Of a `copy`: what a restore has overwritten. It has `expiresAtMs`, counts towards no quota or `keep`, and blocks no removal. */
   readonly isUndo?: boolean
-  /** It counts towards no quota, and blocks no removal. From level 8. */
+  /** It counts towards no quota, and blocks no removal. */
   readonly retired?: VolumeRetirement
   /** Marks the data for deletion by its node. The flag is never cleared. */
   readonly isDropped?: boolean

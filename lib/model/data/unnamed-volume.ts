@@ -1,4 +1,4 @@
-/** A volume that a container of Docker Compose has for an anonymous mount, or for its image's VOLUME. @since 0.10.0 */
+/** A volume that a container of Docker Compose has for an anonymous mount, or for its image's VOLUME. */
 export interface UnnamedVolume {
   /** The random name that the engine has given it. */
   readonly name: string

@@ -40,7 +40,7 @@ export interface VolumeBinding {
    * - `restore`: a restore has overwritten a part of the data.
    */
   readonly awaits?: 'writers' | 'creation' | 'restore'
-  /** An operator has accepted that containers of other tools write the data too. Needs level 8. */
+  /** An operator has accepted that containers of other tools write the data too. */
   readonly acceptsWriters?: true
   /**
    * For a writable copy of uploaded files: no task had changed it at the last check. The binding is then dropped if the node is

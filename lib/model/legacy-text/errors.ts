@@ -87,7 +87,7 @@ export function legacyDetail(code: string, detail: unknown): unknown {
   return 'name' in rest ? { what: rest.what } : rest
 }
 
-/** Ends ERR_SKEIN_UNKNOWN_METHOD. Older peers that relay the error look for this text, and would otherwise add it again. */
+/** Ends ERR_SKEIN_UNKNOWN_METHOD. Peers that relay the error look for this text, and would otherwise add it again. */
 export const upgradeAdvice = 'that peer runs an older release of skein, so upgrade it and every manager'
 
 export function hasUpgradeAdvice(message: string): boolean {

@@ -4,7 +4,7 @@
  */
 
 import type { GenericSchema } from 'valibot'
-import { supports } from '../capabilities.js'
+import { type Capability, supports } from '../capabilities.js'
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
 import { checkSchema, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'
 import { genericCountsSchema } from './generic.js'
@@ -79,18 +79,14 @@ export function checkNodeDescription(value: unknown, path = 'description'): Node
   }
 }
 
-/** The description without the fields that were added after this feature level. */
-export function descriptionAtLevel(description: NodeDescription, level: number): NodeDescription {
-  const { driverStatus, driverAbilities: _abilities, generic: _generic, ...oldest } = description
-  const known = supports(level, 'driverAbilities') ? description : oldest
-  if (driverStatus === undefined || !supports(level, 'containers')) return known
-  const statuses = Object.entries(driverStatus).map(([name, status]) => [name, statusAtLevel(status, level)] as const)
-  return { ...known, driverStatus: Object.fromEntries(statuses) }
-}
+/** The fields of a description that the last release lacks. Its managers would drop them. */
+const laterFields: Partial<Record<keyof NodeDescription, Capability>> = {}
 
-function statusAtLevel(status: DriverStatus, level: number): DriverStatus {
-  if (supports(level, 'setAsideContainers')) return status
-  const { setAside: _setAside, ...older } = status
-  const { warning: _warning, ...oldest } = older
-  return supports(level, 'driverWarnings') ? older : oldest
+/** The description without the fields that were added after this feature level. */
+export function descriptionAtLevel(description: NodeDescription, level: number, later = laterFields): NodeDescription {
+  const known = Object.entries(description).filter(([name]) => {
+    const capability = later[name as keyof NodeDescription]
+    return capability === undefined || supports(level, capability)
+  })
+  return Object.fromEntries(known) as NodeDescription
 }

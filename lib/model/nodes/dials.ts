@@ -2,6 +2,7 @@
  * Evaluates connectivity tests between nodes. A dial is one node's attempt to open a new connection to another. The results show
  * which pairs are partitioned, how many manager failures the cluster tolerates, and which workers depend on one manager.
  */
+import { isLoopbackAddress } from '../../base/host-port.js'
 import { listOf } from './host-measures.js'
 import type { Node } from './node.js'
 
@@ -12,8 +13,6 @@ export interface DialResult {
   readonly address: string
   /** Absent if the right node responded. */
   readonly fault?: string
-  /** `from` runs an older release, which only counts its links. The result holds for the pair, and not for the address. */
-  readonly isInferred?: true
 }
 
 export interface DialReport {
@@ -68,8 +67,8 @@ function largestGroup(nodes: readonly string[], cut: readonly NodePair[]): numbe
   return others.length - reached.length === 1 ? withNode : Math.max(withNode, largestGroup(others, left))
 }
 
-export function isFailed({ fault, isInferred }: DialResult): boolean {
-  return fault !== undefined && !isInferred
+export function isFailed({ fault }: DialResult): boolean {
+  return fault !== undefined
 }
 
 /** Maps each manager's id to the workers that depend on it, because their dials to all other managers failed. */
@@ -100,5 +99,12 @@ export function closedPortRemedy(nodes: readonly Pick<Node, 'name' | 'address' |
 }
 
 export function dialRemedy(nodes: readonly Pick<Node, 'name' | 'address'>[]): string {
+  const local = nodes.filter(({ address }) => isLoopbackAddress(address)).map(({ name }) => name)
+  const others = nodes.filter(({ address }) => !isLoopbackAddress(address))
+  const listen = `on ${listOf(local)}, set --listen (listen in code) to an address that other hosts can reach, instead of loopback`
+  return [...(local.length > 0 ? [listen] : []), ...(others.length > 0 ? [openPortRemedy(others)] : [])].join('; ')
+}
+
+function openPortRemedy(nodes: readonly Pick<Node, 'name' | 'address'>[]): string {
   return `open port ${portsOf(nodes)} for TCP and UDP on ${listOf(nodes.map(({ name }) => name))}, or correct --listen and --advertise there`
 }

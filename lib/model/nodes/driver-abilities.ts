@@ -39,8 +39,8 @@ const builtIn: ReadonlyMap<string, Abilities> = new Map([
 const assumed: Abilities = { ...declared(engineAbilities), isAssumed: true }
 
 /**
- * What the named driver can do. Without a declaration this is what releases before 0.5.0 took it to do. That covers older
- * drivers, the records of older workers, and code that sees only a spec.
+ * What the named driver can do. Without a declaration this is what releases before 0.5.0 took it to do. That covers drivers that
+ * declare nothing, node records that such a release stored, and code that sees only a spec.
  */
 export function abilitiesOf(driver: string, declarations?: Declarations): Abilities {
   const abilityNames = declarations !== undefined && Object.hasOwn(declarations, driver) ? declarations[driver] : undefined

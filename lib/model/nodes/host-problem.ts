@@ -9,10 +9,7 @@ export interface HostProblem {
   readonly check: 'rights' | 'firewall' | 'names'
   /** What is wrong, for a person to read. */
   readonly text: string
-  /**
-   * `text` for programs.
-   * @since 0.7.0
-   */
+  /** `text` for programs. */
   readonly reason?: HostReason
   /** The line to add, or the command to run. */
   readonly remedy: string

@@ -2,7 +2,7 @@
 
 import type { ResolvedTask } from '../spec/service.js'
 
-/** A cgroup controller that enforces one of a container's limits. @since 0.10.0 */
+/** A cgroup controller that enforces one of a container's limits. */
 export type LimitController = 'memory' | 'cpu' | 'pids'
 export const limitControllers: readonly LimitController[] = ['memory', 'cpu', 'pids']
 

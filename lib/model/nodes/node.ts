@@ -7,6 +7,7 @@ import type { Drain } from '../tasks/rollout.js'
 import type { NodeCertificate } from './access.js'
 import type { Declarations } from './driver-abilities.js'
 import type { SetAsideContainer } from './set-aside.js'
+import type { ManagerProcess } from './voting.js'
 
 /** The most nodes in a cluster. The list of all nodes must fit in one message. */
 export const nodesMax = 15_000
@@ -36,10 +37,7 @@ export interface DriverStatus {
   readonly runtime?: string
   /** Why the driver cannot accept new tasks now. Absent while it can. */
   readonly trouble?: string
-  /**
-   * A problem that does not block new tasks, such as probes that cannot reach their tasks.
-   * @since 0.6.0
-   */
+  /** A problem that does not block new tasks, such as probes that cannot reach their tasks. */
   readonly warning?: string
   /** With false, the scheduler places no privileged container on this node. Absent if the driver does not run containers. */
   readonly allowsPrivileged?: boolean
@@ -77,27 +75,15 @@ export interface NodeDescription {
   readonly pid: number
   /** What the node offers to tasks. */
   readonly resources: Resources
-  /**
-   * How many generic resources, such as GPUs, the node has of each kind.
-   * @since 0.5.0
-   */
+  /** How many generic resources, such as GPUs, the node has of each kind. */
   readonly generic?: Readonly<Record<string, number>>
   /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]
-  /**
-   * By driver name, for the drivers that report a status.
-   * @since 0.3.0
-   */
+  /** By driver name, for the drivers that report a status. */
   readonly driverStatus?: Readonly<Record<string, DriverStatus>>
-  /**
-   * By driver name, what the drivers declare. Built-in drivers need no entry.
-   * @since 0.5.0
-   */
+  /** By driver name, what the drivers declare. Built-in drivers need no entry. */
   readonly driverAbilities?: Declarations
-  /**
-   * The peer's version and feature level.
-   * @since 0.2.0
-   */
+  /** The peer's version and feature level. */
   readonly software?: Software | undefined
 }
 
@@ -128,20 +114,15 @@ export interface Node {
   readonly isEphemeral?: boolean | undefined
   /** The node paused or drained itself while it was active. Only in that case may a worker reactivate itself. */
   readonly isOwnAvailability?: boolean | undefined
-  /**
-   * The manager has begun to stop, and gets no vote until it restarts.
-   * @since 0.7.0
-   */
+  /** The manager has begun to stop, and gets no vote until it restarts. */
   readonly isStopping?: true
-  /**
-   * The node's disk takes no writes, so no task can start there.
-   * @since 0.9.0
-   */
+  /** What a manager's latest process has reported. A manager reports only once there is another. */
+  readonly process?: ManagerProcess
+  /** The node's disk takes no writes, so no task can start there. */
   readonly isStalled?: true
   /**
    * When the node's host began to shut down. Until the peer's next start, the node gets no tasks and its stateless tasks move.
    * It is independent of `availability`, which stays the operator's.
-   * @since 0.7.0
    */
   readonly shutdownAtMs?: number
   /** Present only while `availability` is 'drain'. */

@@ -28,7 +28,7 @@ interface Placed extends Pick<ServiceSpec, 'placement'> {
 }
 
 /**
- * Below feature level 5, a deploy constrains a service with a built image to the id of the build node. Node ids do not survive a
+ * Below feature level 5, a deploy constrained a service with a built image to the id of the build node. Node ids do not survive a
  * restore, so the constraint is rewritten to use the node's name.
  */
 export function withBuilderByName<Spec extends Placed>(spec: Spec): Spec {

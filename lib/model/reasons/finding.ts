@@ -45,7 +45,6 @@ export type FindingReason =
 export type NodeFindingCode =
   | 'nodes-down'
   | 'nodes-not-ready'
-  | 'nodes-too-old'
   | 'nodes-not-reporting'
   | 'nodes-not-registered'
   | 'nodes-unmeasured'
@@ -73,8 +72,6 @@ export function describeFindingReason(reason: FindingReason): string {
       return `${nodesAre(reason.nodes)} down`
     case 'nodes-not-ready':
       return `${nodesAre(reason.nodes)} not ready`
-    case 'nodes-too-old':
-      return `${nodesAre(reason.nodes)} on a release that does not report on certificate, clock, log and disk`
     case 'nodes-not-reporting':
       return `${nodesAre(reason.nodes)} yet to report`
     case 'nodes-not-registered':

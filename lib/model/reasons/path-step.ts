@@ -1,7 +1,4 @@
-/**
- * `skein why URL` diagnoses a request's path step by step. These are the results that client code acts on. Older clients parse
- * their text, so its wording is kept in `legacy-text/path-step`.
- */
+/** `skein why URL` diagnoses a request's path step by step. These are the results that client code acts on. */
 
 /** What a step of `why` has found. Later releases may add codes. */
 export type PathStepReason =

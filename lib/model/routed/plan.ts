@@ -48,7 +48,7 @@ export interface RoutedReport {
   readonly clashes: readonly { readonly network: string; readonly why: string }[]
   /** The ids of the ready nodes from which no packet arrives. */
   readonly unreachable: readonly string[]
-  /** The nodes to which full-sized packets do not get, with the largest size that does. Needs the capability `routedMtus`. */
+  /** The nodes to which full-sized packets do not get, with the largest size that does. */
   readonly narrow?: readonly { readonly node: string; readonly mtu: number }[]
   /** The node's routes match the plan of this revision, and none of its containers has an address outside its blocks. */
   readonly confirmed: number

@@ -1,4 +1,4 @@
-/** The autoscaling settings of a service, and its stored autoscaling state. Needs feature level 5. */
+/** The autoscaling settings of a service, and its stored autoscaling state. */
 import { SkeinError } from '../../base/errors.js'
 
 /** Every target is for one replica. With several targets, the one that asks for the most replicas wins. */

@@ -6,7 +6,7 @@
 import { invalidSpecError } from '../validate.js'
 import type { ServiceSpec } from './service.js'
 
-/** Marks such a container. Release 0.5.0, and `loadStack` without `services`, read the same file as a process. */
+/** Marks such a container. `loadStack` without `services` reads the same file as a process. */
 export const builtContainerLabel = 'skein.built-container'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

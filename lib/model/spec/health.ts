@@ -39,7 +39,6 @@ export interface HealthCheck {
   /**
    * An unhealthy task is reported and keeps running, as under Docker Compose. A task that misses its start deadline counts as
    * running and unhealthy. Default false.
-   * @since 0.7.0
    */
   readonly reportOnly?: boolean
 }

@@ -26,7 +26,7 @@ export type ServiceMode =
       readonly schedule?: Schedule
       /** Milliseconds from the start of a run after which its tasks are stopped and the run fails. Default: no limit. */
       readonly deadlineMs?: number
-      /** Only for a job: a stack rollback restores its spec without running it again. Default false. */
+      /** Only for a job: a stack rollback does not run it again if that version has finished before. Default true. */
       readonly skipOnRollback?: boolean
       readonly replicas?: never
     }

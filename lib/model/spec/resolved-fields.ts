@@ -17,10 +17,6 @@ const levelThree = { level: 3, change: 'replace' } as const
 const payload = { ...fileAccessFields, id: levelOne, target: levelOne, uid: levelOne, gid: levelOne, mode: levelOne }
 const engine = { internal: levelOne, subnet: levelOne, driverOptions: levelOne, existing: levelOne }
 
-/**
- * The level 3 fields inside `limit`, `secrets`, `configs` and `networks` concern only containers, whose `image` already requires
- * that level. They are listed here as level 1, so that a process can still run on any worker.
- */
 export const resolvedTaskFields: MetadataTable<ResolvedServiceSpec['task']> = {
   ...task,
   ports: {

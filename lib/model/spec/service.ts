@@ -1,7 +1,7 @@
 /**
  * The types of a service: the spec that users write, the resolved spec with defaults from `resolveServiceSpec`, and the record
- * that managers replicate. A slot is one replica, such as `web.2`, which outlasts its tasks. "Needs level N" means that a field
- * is written only once all managers support feature level N.
+ * that managers replicate. A slot is one replica, such as `web.2`, which outlasts its tasks. A record that an earlier release
+ * stored may lack any optional field.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -299,11 +299,15 @@ export interface Service extends InNamespace {
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
   readonly preDeployedVersion?: number | undefined
-  /** The id of the job that ran that task. The job is removed, but nodes keep its output. Needs level 8. */
+  /** The id of the job that ran that task. The job is removed, but nodes keep its output. */
   readonly preDeployJob?: string
-  /** The dependencies have been satisfied for the current task template. Needs level 8. */
+  /** The dependencies have been satisfied for the current task template. */
   readonly hasPassed?: true
-  /** The last spec version that a stack rollback wrote. `isSkipped`: this job does not run for it. Needs level 7. */
+  /** The last spec version in which every task of a job or of a one-time service has completed. */
+  readonly finishedVersion?: number
+  /** The spec version whose finished work a restore has skipped. */
+  readonly restoredVersion?: number
+  /** The last spec version that a rollback or a restore wrote. `isSkipped`: the service does not run for it. */
   readonly reverted?: { readonly specVersion: number; readonly isSkipped: boolean }
   /** The log index at which one of its routes last received an ACME certificate. */
   readonly certifiedVersion?: number
@@ -311,44 +315,41 @@ export interface Service extends InNamespace {
   readonly rollout?: Rollout
   /** The versions that a rollback can restore, oldest first. */
   readonly kept?: readonly RetainedVersion[]
-  /** The settings that were changed without creating a spec version. Needs level 6. */
+  /** The settings that were changed without creating a spec version. */
   readonly lasting?: readonly LastingChange[]
   /** The spec version during which the service was last scaled below level 6. A rollback to an earlier version keeps that scale. */
   readonly scaledVersion?: number
-  /**
-   * The spec version that is "proven": the leader saw it run for `monitorMs`. Used where no rollout records that. Needs level 5.
-   */
+  /** The spec version that is "proven": the leader saw it run for `monitorMs`. Used where no rollout records that. */
   readonly provenVersion?: number
-  /** A node could not observe a task of this spec version before the version was proven, at the latest at `atMs`. Needs level 8. */
+  /** A node could not observe a task of this spec version before the version was proven, at the latest at `atMs`. */
   readonly unobserved?: { readonly specVersion: number; readonly atMs: number }
-  /** Tasks up to this spec version may have data in their image's own VOLUME. Needs level 5. */
+  /** Tasks up to this spec version may have data in their image's own VOLUME. */
   readonly imageVolumesVersion?: number
-  /** The VOLUME paths that this image declares. Recorded only with `imageVolumesVersion`. Needs level 7. */
+  /** The VOLUME paths that this image declares. Recorded only with `imageVolumesVersion`. */
   readonly imagePaths?: { readonly image: string; readonly paths: readonly string[] }
-  /** The latest runs of a job, oldest first. Needs level 5, as do the next two fields. */
+  /** The latest runs of a job, oldest first. */
   readonly runs?: readonly RunRecord[]
-  /** The last migration run that a stop or a failed release has cancelled. Needs level 9. */
+  /** The last migration run that a stop or a failed release has cancelled. */
   readonly cancelled?: RunRecord
   /** When a run of the job last succeeded. */
   readonly succeededAtMs?: number
   readonly skipped?: SkippedRuns
-  /** Needs level 5, as does the next field. */
   readonly rebalance?: RebalanceRecord
   readonly shortage?: Shortage
   /** Set while the spec has `autoscale`. */
   readonly autoscaled?: AutoscaleRecord
   /**
    * Set while a slot is parked, which means that it was scaled away but still has data. Lists all slots in the order in which
-   * they are filled. Running slots come first, because a backup contains no tasks that would identify them. Needs level 6.
+   * they are filled. Running slots come first, because a backup contains no tasks that would identify them.
    */
   readonly parked?: readonly ParkedSlot[]
   readonly portCheck?: PortCheck
-  /** The handles of the moved tasks that have lately accepted a connection. Needs level 6. */
+  /** The handles of the moved tasks that have lately accepted a connection. */
   readonly arrived?: readonly number[]
-  /** Set while a route, port or certificate is being handed over. Needs level 7. */
+  /** Set while a route, port or certificate is being handed over. */
   readonly served?: ServedOverrides
-  /** Set while the service is stopped. Needs level 8, as do the next two fields. */
-  readonly stopped?: { readonly by: string; readonly atMs: number }
+  /** Set while the service is stopped. */
+  readonly stopped?: { readonly by: string; readonly atMs: number; readonly heldFor?: readonly string[] }
   /**
    * Set while a start waits for dependencies. With `changed`, it also waits until a new version may start, so that the old one
    * does not run.
@@ -356,14 +357,11 @@ export interface Service extends InNamespace {
   readonly starting?: 'changed' | 'unchanged'
   /** When the service was last started after a stop. */
   readonly startedAtMs?: number
-  /**
-   * How often its reusable containers were discarded. The count is part of the key that decides on reuse. Needs level 9, as does
-   * the next field.
-   */
+  /** How often its reusable containers were discarded. The count is part of the key that decides on reuse. */
   readonly discards?: number
   /** The service was created in Compose mode with container reuse. An older one may rely on a new container after a crash. */
   readonly keepsFailingContainers?: true
-  /** When its containers were last discarded. Needs the capability `restartsInPlace`. */
+  /** When its containers were last discarded. */
   readonly discardedAtMs?: number
 }
 

@@ -19,8 +19,8 @@ export type TaskChange =
 
 export interface FieldMetadata {
   /**
-   * The first feature level at which managers store the field and workers obey it. For a new field, enter the current value of
-   * `releaseLevel`.
+   * The first feature level at which managers store the field and workers obey it. For a new field, add a row to
+   * `model/capabilities`, and write `levelFor('name')`. `releaseLevel` would raise the field's level with each release.
    */
   readonly level: number
   readonly change: TaskChange

@@ -35,6 +35,29 @@ export class MigrationOrder {
    * @param later The services that a later phase writes.
    */
   ordered(writes: ReadonlyMap<string, readonly ReleaseAction[]>, later: readonly string[]): readonly ReleaseAction[] {
+    // A scheduled job has no rollout that could fail with its dependencies, so it is written once they have worked.
+    const held = [...writes.keys()].filter((name) => this.#updatesBefore(name).length > 0)
+    const dependencies = [...new Set(held.flatMap((name) => this.#updatesBefore(name)))]
+    const first = this.#afterMigrations(new Map([...writes].map(([name, own]) => [name, held.includes(name) ? [] : own])), later)
+    const wait: MigrationStep = { type: 'wait', until: 'converged', names: [], migration: { held, optional: [], dependencies } }
+    return held.length === 0 ? first : [...first, wait, ...held.flatMap((name) => writes.get(name) ?? [])]
+  }
+
+  /** For a changed scheduled job, the changed services that it requires, itself or through others, except its migrations. */
+  #updatesBefore(name: string): readonly string[] {
+    const { found, action, spec } = this.#services.get(name) ?? {}
+    if (found === undefined || action !== 'write' || !isScheduled(spec ?? {})) return []
+    const reached = new Set([name])
+    for (const each of reached)
+      for (const { service, required } of this.#services.get(each)?.spec.dependsOn?.map(resolveDependency) ?? [])
+        if (required) reached.add(service)
+    return [...reached].filter((each) => {
+      const other = this.#services.get(each)
+      return other?.action === 'write' && !isScheduled(other.spec) && !this.#needsOf(name).has(each)
+    })
+  }
+
+  #afterMigrations(writes: ReadonlyMap<string, readonly ReleaseAction[]>, later: readonly string[]): readonly ReleaseAction[] {
     const [actions, awaited] = [[] as ReleaseAction[], new Set<string>()]
     const pending = (name: string) => [...this.#blockersOf(name)].filter((each) => !awaited.has(each))
     // Each round writes the services that nothing blocks any more, and then waits for the next migrations.

@@ -1,13 +1,12 @@
 /**
- * Orders the steps of a release, which is one deploy of a stack. It does no I/O: the leader executes the steps, or the client
- * does with older managers (below feature level 7). An address (an HTTP route or a published port) moves to another service only
- * once that service works. A volume's next user starts only after the previous one has stopped; this is a "takeover". Nothing is
- * pruned before all services work, which a `prove` step waits for. `./restoring-steps` has the steps after a failure.
+ * Orders the steps of a release, which is one deploy of a stack. It does no I/O: the leader executes the steps. An address
+ * (an HTTP route or a published port) moves to another service only once that service works. A volume's next user starts only
+ * after the previous one has stopped; this is a "takeover". Nothing is pruned before all services work, which a `prove` step
+ * waits for. `./restoring-steps` has the steps after a failure.
  * A service's "claims" are the routes, ports and volumes that it uses. `claimsConflict` means that two services want the same
  * address, and `cannotRunTogether` that their tasks need the same volume or host port. A "guard" is an access rule on a route.
  */
 
-import { awaitsCompletion } from '../spec/migration.js'
 import type { ServiceSpec } from '../spec/service.js'
 import {
   cannotRunTogether,
@@ -20,7 +19,6 @@ import {
 } from '../traffic/handover.js'
 import { formatClaim } from '../traffic/port.js'
 import { routeFinder } from '../traffic/route-guards.js'
-import { withInterimSpecs } from './legacy/interim-steps.js'
 import { dependenciesOf, MigrationOrder } from './migration-order.js'
 import type {
   FoundService,
@@ -57,15 +55,13 @@ interface AddressHolders {
 interface Handover {
   readonly applying: readonly ReleaseAction[]
   readonly switching: readonly ReleaseAction[]
-  /** The pruned services that `switching` removes. */
-  readonly removed: readonly string[]
 }
 
 export class ReleasePlanner {
   /**
    * The planner's input. Each service's `action` is `write` (a new spec), `keep`, `retry` (write the unchanged spec again, which
-   * restarts a failed service), `prune` or `leave` (ignore it). `sharesAddresses` is true if the managers let an owner and its
-   * successor declare the same address. `inherited` lists the unfinished takeovers of a superseded release.
+   * restarts a failed service), `prune` or `leave` (ignore it). `inherited` lists the unfinished takeovers of a superseded
+   * release.
    */
   readonly intent: ReleaseIntent
   /**
@@ -94,7 +90,7 @@ export class ReleasePlanner {
     }
     this.pruned = intent.services.flatMap(({ name, action }) => (action === 'prune' ? name : []))
     this.#takers = intent.services.flatMap(({ name, action }) =>
-      action === 'write' || (intent.sharesAddresses && (action === 'keep' || action === 'retry')) ? name : [],
+      action === 'write' || action === 'keep' || action === 'retry' ? name : [],
     )
     // A service that loses a path counts too, because its next version may no longer serve that path. The exception is a version
     // with a pre-deploy command, which the path's new owner may need.
@@ -124,16 +120,14 @@ export class ReleasePlanner {
 
   /** The steps of a release in which nothing fails. */
   steps(): readonly ReleaseStep[] {
-    const { isDetached, sharesAddresses } = this.intent
+    const { isDetached } = this.intent
     const roles = this.addressHolders()
     const { late, lenders, blockers, split, movesGuard } = roles
     const vacating = this.#vacateVolumes()
     const writes = this.#writes(roles, vacating)
-    const { applying, switching, removed } = sharesAddresses
-      ? this.#withServedAddresses(roles, writes)
-      : withInterimSpecs(this, roles, writes)
+    const { applying, switching } = this.#handover(roles, writes)
     const old = [...new Set([...this.pruned, ...late, ...lenders, ...split, ...this.takeovers.map(({ name }) => name)])]
-    const pruning = this.removalSteps([...new Set([...blockers, ...this.pruned])].filter((name) => !removed.includes(name)))
+    const pruning = this.#removalSteps([...new Set([...blockers, ...this.pruned])])
     const provesAgain = pruning.length > 0 && switching.some(({ type }) => type === 'write')
     return [
       ...inPhase('stopping', [
@@ -145,23 +139,23 @@ export class ReleasePlanner {
         ...noteIf(isDetached && movesGuard, 'the deploy waits, because a guarded route moves to another service'),
       ]),
       ...this.takeovers.flatMap((takeover) => this.#stop(takeover)),
-      ...inPhase('applying', [...vacating, ...applying, ...(old.length > 0 ? [this.#prove(old)] : [])]),
-      ...inPhase('switching', [...switching, ...(provesAgain ? [this.#prove([])] : [])]),
+      ...inPhase('applying', [...vacating, ...applying, ...(old.length > 0 ? [prove(old)] : [])]),
+      ...inPhase('switching', [...switching, ...(provesAgain ? [prove([])] : [])]),
       ...inPhase('pruning', pruning),
       { type: 'end', phase: 'done' },
     ]
   }
 
-  /** The writes that come before the `prove` step. A rollback never waits for a migration before it writes. */
+  /** The writes that come before the `prove` step. */
   #writes({ late, waits }: AddressHolders, vacating: readonly ReleaseAction[]): readonly ReleaseAction[] {
-    const { services, awaitsMigrations, isRollback } = this.intent
+    const { services, awaitsMigrations } = this.intent
     const writes = new Map<string, readonly ReleaseAction[]>()
     for (const { name, action } of services) {
       if (action === 'retry') writes.set(name, [{ type: 'retry', name }])
       const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
-      if (isDue) writes.set(name, [...this.#awaitDependencies(name), ...this.writeSteps(name)])
+      if (isDue) writes.set(name, [...this.#awaitDependencies(name), ...this.#writeSteps(name)])
     }
-    if (!awaitsMigrations || isRollback) return [...writes.values()].flat()
+    if (!awaitsMigrations) return [...writes.values()].flat()
     return new MigrationOrder(services, waits ? 'all' : 'scheduled').ordered(writes, late)
   }
 
@@ -189,11 +183,10 @@ export class ReleasePlanner {
   }
 
   /**
-   * Plans the handover from feature level 7 on, where two services may declare one address and the owner keeps it until a `serve`
-   * step. A lender keeps declaring its route with access rules. That route would otherwise move as soon as its successor works,
-   * even if the release then fails.
+   * Two services may declare one address, and the owner keeps it until a `serve` step. A lender keeps declaring its route with
+   * access rules. That route would otherwise move as soon as its successor works, even if the release then fails.
    */
-  #withServedAddresses({ early, late, lenders, blockers, split }: AddressHolders, writes: readonly ReleaseAction[]): Handover {
+  #handover({ early, late, lenders, blockers, split }: AddressHolders, writes: readonly ReleaseAction[]): Handover {
     const serve = (name: string, owners: readonly string[]): readonly ReleaseAction[] =>
       owners.some(
         (owner) => owner !== name && (claimsConflict(this.initialClaims(owner), this.wanted(name)) || this.#splits(owner, name)),
@@ -215,9 +208,8 @@ export class ReleasePlanner {
       ],
       switching: [
         ...this.#takers.flatMap((name) => (late.includes(name) ? [] : serve(name, running))),
-        ...[...lenders, ...late].flatMap((name) => this.writeSteps(name)),
+        ...[...lenders, ...late].flatMap((name) => this.#writeSteps(name)),
       ],
-      removed: [],
     }
   }
 
@@ -233,18 +225,6 @@ export class ReleasePlanner {
       const addresses = standby.filter(hasNewTaker)
       return addresses.length === 0 ? [] : { type: 'withdraw', name, addresses }
     })
-  }
-
-  /**
-   * The step that waits until the services work. A rollback exempts jobs, so that a failing job cannot keep the bad version in
-   * place. The client's final wait reports such a failure.
-   */
-  #prove(old: readonly string[]): ReleaseAction {
-    const { isRollback, sharesAddresses } = this.intent
-    const specOf = (name: string) => this.specs.get(name) ?? this.found.get(name)?.spec
-    const isJob = (name: string): boolean =>
-      specOf(name)?.mode?.job !== undefined || this.#takers.some((other) => awaitsCompletion(specOf(other) ?? {}, name))
-    return { type: 'prove', old, except: isRollback && sharesAddresses ? this.#takers.filter(isJob) : [] }
   }
 
   /** True if the taker adds, or still waits for, a path that a wider route of the owner has served so far. */
@@ -284,7 +264,7 @@ export class ReleasePlanner {
   }
 
   #isSplit(name: string): boolean {
-    return this.intent.sharesAddresses && this.#takers.some((taker) => this.#splits(name, taker))
+    return this.#takers.some((taker) => this.#splits(name, taker))
   }
 
   #holdsWantedAddress(name: string): boolean {
@@ -310,7 +290,7 @@ export class ReleasePlanner {
   #takeoverOf({ name, action, spec, found }: IntendedService): ServiceTakeover | undefined {
     if (spec && found) {
       const { successors, isEntangled } = this.#volumeMoveOf(spec)
-      const mustStop = isEntangled && this.intent.sharesAddresses && stopsForUpdates(found) && !spec.preDeploy
+      const mustStop = isEntangled && stopsForUpdates(found) && !spec.preDeploy
       return mustStop ? { name, successors, untried: [], undo: found.spec } : undefined
     }
     const inherited = this.intent.inherited.find((each) => each.name === name)
@@ -374,7 +354,7 @@ export class ReleasePlanner {
     return [...this.specs].flatMap(([name, spec]): readonly ReleaseAction[] => {
       const { volumes, successors, isEntangled } = this.#volumeMoveOf(spec)
       if (successors.length === 0 || this.isStopped(name)) return []
-      if (!isEntangled) return [...this.writeSteps(name), { type: 'wait', until: 'converged', names: [name] }]
+      if (!isEntangled) return [...this.#writeSteps(name), { type: 'wait', until: 'converged', names: [name] }]
       const text = `${successors.join(', ')} may start while ${name} still writes to ${volumes.join(', ')}; to avoid that, remove the mount in a deploy of its own`
       return [{ type: 'warning', about: 'volume', text }]
     })
@@ -389,12 +369,12 @@ export class ReleasePlanner {
     return names.length === 0 ? [] : [{ type: 'wait', until: 'converged', names }]
   }
 
-  writeSteps(name: string): readonly ReleaseAction[] {
+  #writeSteps(name: string): readonly ReleaseAction[] {
     const write = { type: 'write', name } as const
     const spec = this.specs.get(name)
     // A rollback restores what has run before, and must not wait for a promotion.
     if (this.found.has(name)) return this.intent.isRollback && spec?.update?.canary ? [write, { type: 'promote', name }] : [write]
-    const like = this.intent.sharesAddresses && spec?.autoscale && this.#predecessorOf(name)
+    const like = spec?.autoscale && this.#predecessorOf(name)
     return like ? [write, { type: 'scale', name, like }] : [write]
   }
 
@@ -409,7 +389,7 @@ export class ReleasePlanner {
   }
 
   /** Removes services in waves, dependants first. The last wave is not awaited, because no later step depends on it. */
-  removalSteps(names: readonly string[]): readonly ReleaseAction[] {
+  #removalSteps(names: readonly string[]): readonly ReleaseAction[] {
     const waves = removalWaves(
       names.filter((name) => !this.#isRemovedFirst(name)).flatMap((name) => this.found.get(name) ?? []),
     ).map((wave) => wave.map(({ spec }) => spec.name))
@@ -426,6 +406,10 @@ export class ReleasePlanner {
  */
 function stopsForUpdates({ spec: { mode, update }, replicas }: FoundService): boolean {
   return mode !== 'global' && replicas <= 1 && update?.order !== 'start-first' && update?.canary === undefined
+}
+
+function prove(old: readonly string[]): ReleaseAction {
+  return { type: 'prove', old, except: [] }
 }
 
 function addressesIn({ routes, published }: ServiceClaims): readonly string[] {

@@ -1,10 +1,11 @@
 /**
- * The intent, steps and progress of a release, which is one deploy of a stack. From feature level 7 they are stored in the
- * release's record, and the leader executes the steps. An "address" is an HTTP route or a published port. A migration is a
- * service that must complete successfully before its dependants are updated.
+ * The intent, steps and progress of a release, which is one deploy of a stack. They are stored in the release's record, and the
+ * leader executes the steps. An "address" is an HTTP route or a published port. A migration is a service that must complete
+ * successfully before its dependants are updated.
  */
 import type { ServiceSpec } from '../spec/service.js'
 import type { KeyHolder } from '../tenants/access-key.js'
+import type { Route } from '../traffic/http-route.js'
 import type { ResolvedPort } from '../traffic/port.js'
 
 /** A service as it was when the release began. */
@@ -32,9 +33,9 @@ export interface IntendedService<Spec = ServiceSpec> {
   /** The final spec. Only for `write`. */
   readonly spec?: Spec
   readonly found?: FoundService<Spec>
-  /** The service is stopped, and starts in the command of its `write` or `retry`. Needs level 8. */
+  /** The service is stopped, and starts in the command of its `write` or `retry`. */
   readonly starts?: true
-  /** The service is unchanged, and is left alone because it is stopped. Needs level 8. */
+  /** The service is unchanged, and is left alone because it is stopped. */
   readonly staysStopped?: true
 }
 
@@ -56,9 +57,9 @@ export interface ReleaseIntent<Spec = ServiceSpec> {
   readonly inherited: readonly ServiceTakeover<Spec>[]
   readonly isDetached: boolean
   readonly isRollback: boolean
-  /** The managers let an owner and its successor declare the same route or port. Otherwise the steps need interim specs. */
-  readonly sharesAddresses: boolean
-  /** From level 8, the leader writes the services that await a migration only after it has succeeded. */
+  /** Set in every stored run, and never read here. A leader of release 0.10.0 needs it to continue the run. */
+  readonly sharesAddresses?: true
+  /** The leader writes the services that await a migration only after it has succeeded. */
   readonly awaitsMigrations?: true
 }
 
@@ -68,29 +69,23 @@ export type ReleasePhase = 'stopping' | 'applying' | 'switching' | 'pruning' | '
 export type ServiceAction = { readonly name: string } & (
   | {
       readonly type: 'write'
-      /** Below level 7: the services that still hold routes, and those that still hold ports, of this spec. */
-      readonly awaits?: { readonly routes: readonly string[]; readonly ports: readonly string[] }
       /** The service keeps the routes that others will take. */
       readonly lends?: true
     }
-  /** Below level 7: writes the final spec, and takes its addresses from their holders in the same command. */
-  | { readonly type: 'switch'; readonly from: readonly string[] }
-  /** Below level 7: gives up the addresses that other services want. */
-  | { readonly type: 'yield'; readonly keepsRoutes: boolean }
   /** Drops addresses that an unfinished handover has left in the spec, because at most two services may declare one. */
   | { readonly type: 'withdraw'; readonly addresses: readonly string[] }
   /** Gives the service the addresses that it declares and waits for. */
   | { readonly type: 'serve' }
   /** Copies the replica count of an autoscaled predecessor. */
   | { readonly type: 'scale'; readonly like: string }
-  | { readonly type: 'stop' | 'remove' | 'retry' | 'promote' | 'restart' | 'return-routes' }
+  | { readonly type: 'stop' | 'remove' | 'retry' | 'promote' | 'restart' }
 )
 
 export type ReleaseAction =
   | ServiceAction
   /**
    * Waits until all written or unchanged services work. `old` lists the services that are removed or give up something
-   * afterwards.
+   * afterwards. Only a rollback that release 0.10.0 has planned has names in `except`.
    */
   | { readonly type: 'prove'; readonly old: readonly string[]; readonly except: readonly string[] }
   | {
@@ -100,15 +95,17 @@ export type ReleaseAction =
       readonly migration?: MigrationWait
     }
   | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume' | 'rollout'; readonly text: string }
-  /** `isWritten`: the steps ended early, but only removals were left out. Needs the capability `submittedSpecs`. */
+  /** `isWritten`: the steps ended early, but only removals were left out. */
   | { readonly type: 'end'; readonly isWritten?: true }
 
-/** Marks a `wait` step as waiting for migrations. It is not a separate step type, so that clients of 0.7.0 can follow it. */
+/** Marks a `wait` step as waiting for migrations. */
 interface MigrationWait {
   /** The services that stay unchanged until the migrations have succeeded. */
   readonly held: readonly string[]
   /** The migrations whose failure holds nothing back. */
   readonly optional: readonly string[]
+  /** The updated services that must work before the held scheduled jobs are written. */
+  readonly dependencies?: readonly string[]
 }
 
 export type MigrationStep = Extract<ReleaseAction, { type: 'wait' }> & { readonly migration: MigrationWait }
@@ -132,11 +129,11 @@ export interface StoredError {
 export interface ReleaseStepResult {
   /** The service that the step has written or removed. Absent if there was nothing to do. */
   readonly service?: { readonly id: string; readonly specVersion: number }
-  /** The spec that a `write` step has stored, with its images pinned. Needs the capability `submittedSpecs`. */
+  /** The spec that a `write` step has stored, with its images pinned. Absent in records from before release 0.10.0. */
   readonly digest?: string
   /** Only a restoring step fails without ending the release. */
   readonly error?: StoredError
-  /** How the step has departed from the plan. Needs level 8. */
+  /** How the step has departed from the plan. */
   readonly warning?: string
 }
 
@@ -165,13 +162,15 @@ export interface ReleaseRun extends RunProgress {
   /** By the store's clock. */
   readonly deadlineAtMs?: number
   readonly isCancelled?: true
-  /** The name of the service whose stop has cancelled the release. Nothing more is written. Needs level 8. */
+  /** The name of the service whose stop has cancelled the release. Nothing more is written. */
   readonly stoppedService?: string
-  /** The images that the deploy has built, as `imageText` writes them. This field and the next need `builtImages`. */
+  /** The routes in the files. Only in a run that holds services back, because it adds an operator's changes to their specs. */
+  readonly declaredRoutes?: readonly Route[]
+  /** The images that the deploy has built, as `imageText` writes them. */
   readonly builtImages?: readonly string[]
-  /** The images that were built for earlier releases, which failed. */
+  /** The images that were built for earlier releases, which failed. Only skein 0.10.0 and earlier write it. */
   readonly rejectedImages?: readonly RejectedImage[]
-  /** The newest image of each tag that earlier releases have built. Needs `undoneBuilds`. */
+  /** The newest image of each tag that earlier deploys have built. Absent in records from before release 0.10.0. */
   readonly earlierBuilds?: readonly DeployedBuild[]
 }
 
@@ -180,12 +179,12 @@ export const builtImagesMax = 100
 
 export interface RejectedImage {
   readonly image: string
-  /** The number of the release that it was built for. */
+  /** The number of the release that it was built for. For a refused deploy, that of the next release. */
   readonly release: number
 }
 
 export interface DeployedBuild extends RejectedImage {
-  /** The services that a release has given the image, and that no deploy has given another since. */
+  /** The services that a release has given the image. */
   readonly services: readonly string[]
   /** A rollback has taken the image from one of them. */
   readonly isUndone?: true
@@ -212,7 +211,7 @@ export function writtenBy({ steps, results }: RunProgress, ...types: readonly Se
 
 /** The versions that must work: those written so far, and those of the unchanged services. */
 export function awaitedVersions({ services }: ReleaseIntent<unknown>, run: RunProgress) {
-  const versions = new Map<string, { readonly id: string; readonly specVersion?: number }>(writtenBy(run, 'write', 'switch'))
+  const versions = new Map<string, { readonly id: string; readonly specVersion?: number }>(writtenBy(run, 'write'))
   const retried = writtenBy(run, 'retry')
   for (const { name, action, found } of services)
     if (found && (action === 'keep' || action === 'retry')) versions.set(name, retried.get(name) ?? found)

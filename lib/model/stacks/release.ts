@@ -1,12 +1,11 @@
 /**
  * The replicated record of a release, which is one deploy of a stack. It never contains `undefined`. The fence types order
- * concurrent deploys of a stack: once a later deploy has written, an earlier one is "overtaken" and cannot overwrite it. Releases
- * need feature level 5.
+ * concurrent deploys of a stack: once a later deploy has written, an earlier one is "overtaken" and cannot overwrite it.
  */
 
 import type { InNamespace } from '../tenants/namespace.js'
 import type { Note } from './note.js'
-import type { ReleaseRun } from './release-run.js'
+import { awaitedVersions, hasWrittenAll, type ReleaseRun } from './release-run.js'
 
 /** The number of releases that a stack keeps. Its last successful release stays in any case. */
 export const releasesRetained = 10
@@ -47,6 +46,20 @@ export interface ReleasedService {
   readonly sizeBytes: number
 }
 
+/** What is on record about one service of a release. */
+export interface ServiceMarks {
+  /** That of the service's entry in `services`. */
+  readonly digest: string
+  /** The version was judged good, or has completed. */
+  readonly worked?: true
+  /** The release starts no task of it: it has a schedule, or no replicas. */
+  readonly idle?: true
+  /** Its job, pre-deploy command or one-time task has exited with 0 by itself, and the stack's data has not been deleted since. */
+  readonly finished?: true
+  /** A rollback has left this version. */
+  readonly undone?: true
+}
+
 /** A network, secret or config that the services of a release use. */
 export interface UsedDefinition {
   readonly kind: DefinitionKind
@@ -66,23 +79,25 @@ export interface Release extends InNamespace {
   /** The time and the version of the last report of a stage. */
   readonly stageAtMs: number
   readonly version: number
-  /** The last recorded outcome. That of the newest release is recomputed on each read, unless it has succeeded. */
+  /** `succeeded` is final. Any other outcome of the newest release changes to it once its services have worked. */
   readonly outcome: ReleaseOutcome
   readonly reason: string
-  /** The code of the error with which a failed release rejects. Needs level 8, as do the next three fields. */
+  /** The code of the error with which a failed release rejects. */
   readonly code?: string
   /**
-   * Overrides the outcome. True: a rollback has restored its services, and only the rerun of a migration has not succeeded.
-   * False: a service that is stopped or outside the `selection` was missing, or had not succeeded.
+   * Overrides the outcome. False: a partial deploy lacks services. Below feature level 11 also true, for a rollback in which only
+   * the rerun of a migration has failed.
    */
   readonly isRestorable?: boolean
-  /** The release becomes restorable if the services outside the `selection` succeed before the next. Needs `submittedSpecs`. */
+  /** Below feature level 11, the release becomes restorable if the services outside the `selection` succeed before the next. */
   readonly awaitsOthers?: true
   /** The client's warnings, up to `warningBytesMax`, and the number of those that did not fit. */
   readonly warnings?: readonly Note[]
   readonly warningsOmitted?: number
   /** All services of the stack. See `captureRelease`. */
   readonly services: readonly ReleasedService[]
+  /** Absent below feature level 11. */
+  readonly marks?: readonly ServiceMarks[]
   readonly uses: readonly UsedDefinition[]
   readonly changes: readonly ReleaseChange[]
   /** The services whose scale the stack's files state. */
@@ -91,15 +106,15 @@ export interface Release extends InNamespace {
   readonly rollbackTo?: number
   /** Only in the newest release of a namespace's stack, if its deploy prunes or shrinks a service. */
   readonly overlap?: QuotaCredit
-  /** From level 7, the specs that the leader will write or may have to restore. */
+  /** The specs that the leader will write or may have to restore. */
   readonly staged?: readonly StoredSpecRef[]
-  /** From level 7, the work that the client has submitted to the leader. */
+  /** The work that the client has submitted to the leader. Absent until then, and in records from before release 0.7.0. */
   readonly run?: ReleaseRun
-  /** From level 7, identifies the call of a rollback, so that its retry finds this release. */
+  /** Identifies the call of a rollback, so that its retry finds this release. */
   readonly request?: string
-  /** From level 8, the services of a partial deploy. The outcome covers only them. */
+  /** The services of a partial deploy. The outcome covers only them. */
   readonly selection?: readonly string[]
-  /** The caller's own words, such as a commit. Needs the capability `releaseMessages`. */
+  /** The caller's own words, such as a commit. */
   readonly message?: string
 }
 
@@ -121,9 +136,25 @@ export interface QuotaCredit {
 export const messageLengthMax = 500
 export const warningBytesMax = 16 * 1024
 
-/** True if a rollback may return to this release by default. */
-export function isRestorable({ outcome, isRestorable }: Release): boolean {
-  return isRestorable ?? outcome === 'succeeded'
+/** True for a good release, to which a rollback may return by default. */
+export function isRestorable({ outcome, isRestorable, marks = [] }: Release): boolean {
+  return (isRestorable ?? outcome === 'succeeded') && marks.every(({ worked, idle, undone }) => (worked ?? idle) && !undone)
+}
+
+export function marksOf({ marks }: Release, { digest }: Pick<ReleasedService, 'digest'>): Omit<ServiceMarks, 'digest'> {
+  return marks?.find((each) => each.digest === digest) ?? {}
+}
+
+/** True once all specs of the release are stored, so that its outcome depends only on whether they work. */
+export function isWritten({ stage, run }: Release): boolean {
+  return stage === 'written' || (run !== undefined && hasWrittenAll(run))
+}
+
+/** The services that the release should start, and that have not worked yet. */
+export function awaitedServicesOf({ services, marks = [], run, selection }: Release): readonly ReleasedService[] {
+  const done = new Set(marks.flatMap(({ digest, worked, idle }) => ((worked ?? idle) ? digest : [])))
+  const started = run ? new Set(awaitedVersions(run.intent, run).keys()) : selection && new Set(selection)
+  return services.filter(({ name, digest }) => !done.has(digest) && (started?.has(name) ?? true))
 }
 
 /** @param releases Oldest first. */
@@ -170,9 +201,9 @@ export interface StackFence extends InNamespace {
   readonly writer: number
   readonly version: number
   readonly room?: HandoverCapacity
-  /** From level 7: a first deploy of the stack has begun, and has written nothing yet. */
+  /** A first deploy of the stack has begun, and has written nothing yet. */
   readonly isAnnounced?: true
-  /** From level 8: the removal keeps the specs of the stack's services, and may keep its history. */
+  /** The removal keeps the specs of the stack's services, and may keep its history. */
   readonly remembers?: true
 }
 

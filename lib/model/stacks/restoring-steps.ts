@@ -19,7 +19,7 @@ import {
 export function restoringSteps(planner: ReleasePlanner, run: RunProgress, failure: RunFailure): readonly ReleaseStep[] {
   const end = { type: 'end', phase: 'done' } as const
   if (run.steps.slice(0, failure.at).some(({ type }) => type === 'prove')) return [end]
-  const { early, late } = planner.addressHolders()
+  const { late } = planner.addressHolders()
   const begun = new Set(run.steps.slice(0, failure.at + 1).map((step) => 'name' in step && step.takeover))
   const stopped = planner.takeovers.filter(
     ({ name }) => begun.has(name) || planner.intent.inherited.some((each) => each.name === name),
@@ -39,7 +39,6 @@ export function restoringSteps(planner: ReleasePlanner, run: RunProgress, failur
     ...stopped
       .filter(({ name }) => !untried.includes(name))
       .flatMap((takeover) => inPhase('restoring', restore(planner, takeover, run, failure), takeover.name)),
-    ...inPhase('restoring', planner.intent.sharesAddresses ? [] : early.map((name) => ({ type: 'return-routes', name }))),
     end,
   ]
 }
@@ -71,7 +70,7 @@ function restore(
   const staysStopped = (reason: string) => noteIf(!written.has(name), `${name} stays stopped, because ${reason}`)
   // A verdict is the `prove` step's result for one service. Without an error, that service works.
   const verdictOn = (each: string) => verdicts.find((verdict) => verdict.name === each)
-  if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error && !writeOf(each)?.awaits))
+  if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error))
     return staysStopped(`${successors.join(', ')} has taken its place`)
   // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
   const holder = successors

@@ -1,6 +1,6 @@
 /**
  * What a stack remembers about a service between deploys: the spec of a removed service, or an image that was pulled or built in
- * advance. Needs feature level 8.
+ * advance.
  */
 
 import type { ServiceSpec } from '../spec/service.js'
@@ -28,6 +28,8 @@ export interface RetainedService extends InNamespace {
   readonly prepared?: ImagePin
   /** The service's image when `prepared` was recorded. If the service now has neither image, its own is the newer one. */
   readonly preparedOver?: string
+  /** The images that deploys have built for it since the last release, as `imageText` writes them. */
+  readonly built?: readonly string[] | undefined
 }
 
 export const builderPrefix = 'node.id == '

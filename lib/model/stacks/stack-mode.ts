@@ -21,10 +21,7 @@ export const modeLabels = {
 
 /** One way in which a stack behaves differently than under Docker Compose, or under Swarm. */
 export interface ComposeDifference {
-  /**
-   * Set for a difference from Swarm.
-   * @since 0.9.0
-   */
+  /** Set for a difference from Swarm. */
   readonly from?: 'swarm'
   /** The subject. Later releases may add others. */
   readonly topic:

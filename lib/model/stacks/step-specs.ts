@@ -18,7 +18,6 @@ import {
 } from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
 import { formatClaim } from '../traffic/port.js'
-import { specAfterYielding, specBeforeHandover } from './legacy/interim-specs.js'
 import type { ReleasePlanner } from './release-planner.js'
 import type { FoundService, ServiceAction } from './release-run.js'
 
@@ -34,29 +33,15 @@ export function specOfStep(
   const { name } = step
   const final = planner.specs.get(name)
   switch (step.type) {
-    case 'write': {
-      // With `lends`, the service keeps the routes that others will take later. With `awaits`, it leaves out the addresses that
-      // the listed services still hold.
-      const spec = final && step.lends ? withOutgoingRoutes(final, planner.routesYieldedBy(name)) : final
-      if (spec === undefined || step.awaits === undefined) return spec
-      return specBeforeHandover(spec, [
-        ...step.awaits.routes.map((holder) => ({ ...planner.initialClaims(holder), published: [], bound: [] })),
-        ...step.awaits.ports.map((holder) => ({ ...planner.initialClaims(holder), routes: [] })),
-      ])
-    }
-    case 'switch':
-      // The service now takes its addresses from their holders.
-      return final
-    case 'yield':
-      return specAfterYielding(current, planner.wantedBesides(name), step)
+    case 'write':
+      // With `lends`, the service keeps the routes that others will take later.
+      return final && step.lends ? withOutgoingRoutes(final, planner.routesYieldedBy(name)) : final
     case 'withdraw':
       // Drop addresses that an unfinished handover has left in the spec.
       return current && withoutAddresses(current, step.addresses)
     case 'stop':
-      // Scale to zero, so that a successor can use the volume or host port. If the managers do not let two services declare one
-      // address (`sharesAddresses`), give up the wanted addresses too.
-      if (current === undefined || planner.intent.sharesAddresses) return current && setAside(current.spec)
-      return setAside(specAfterYielding(current, planner.wantedBesides(name)) ?? current.spec)
+      // Scale to zero, so that a successor can use the volume or host port.
+      return current && setAside(current.spec)
     case 'retry':
       return current?.spec
     case 'restart':

@@ -1,4 +1,4 @@
-/** A container as its node's engine describes it. @since 0.9.0 */
+/** A container as its node's engine describes it. */
 export interface EngineContainer {
   /** The engine's id, which `docker` accepts on that node. */
   readonly id: string
@@ -25,7 +25,7 @@ export interface EngineContainer {
   }[]
 }
 
-/** A container that has been sent a signal. @since 0.10.0 */
+/** A container that has been sent a signal. */
 export interface SignalledContainer {
   /** The container's name in the engine. */
   readonly name: string
@@ -33,7 +33,7 @@ export interface SignalledContainer {
   readonly hasExited: boolean
 }
 
-/** The processes of a running container, as `docker top` lists them. @since 0.10.0 */
+/** The processes of a running container, as `docker top` lists them. */
 export interface ContainerProcesses {
   /** The container's name in the engine. */
   readonly name: string

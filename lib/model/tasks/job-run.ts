@@ -1,6 +1,5 @@
 /**
- * The replicated history of the runs of a job, a service whose tasks run to completion. It is recorded once all managers support
- * feature level 5, and never contains `undefined`.
+ * The replicated history of the runs of a job, a service whose tasks run to completion. It never contains `undefined`.
  */
 
 /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */

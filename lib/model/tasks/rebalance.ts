@@ -1,7 +1,4 @@
-/**
- * A rebalance moves running tasks until their service is spread evenly over the nodes again. All managers must support feature
- * level 5.
- */
+/** A rebalance moves running tasks until their service is spread evenly over the nodes again. */
 
 import { serviceReasonOf } from '../legacy-text/service.js'
 import type { RebalanceReason } from '../reasons/service.js'
@@ -19,10 +16,7 @@ export interface RebalancePlan {
   readonly order: UpdateOrder
   /** Why nothing moves. Absent if the service is as even as the nodes allow. */
   readonly why?: string
-  /**
-   * Set if an earlier rebalance is still moving tasks.
-   * @since 0.7.0
-   */
+  /** Set if an earlier rebalance is still moving tasks. */
   readonly reason?: RebalanceReason
 }
 

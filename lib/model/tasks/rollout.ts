@@ -1,7 +1,7 @@
 /**
  * The replicated records of a rolling update (rollout), of the earlier versions kept for rollback, and of a node drain. They
  * never contain `undefined`. A slot is one replica. A version is "proven" once it has passed its trial, which means running for
- * `monitorMs`. These records need feature level 3.
+ * `monitorMs`.
  */
 import type { CanaryRecord } from './canary.js'
 import type { RollbackPolicy } from './rollout-policy.js'
@@ -33,20 +33,19 @@ export interface Rollout {
   readonly deadlineAtMs?: number
   /** Since when no slot can be replaced. */
   readonly stuckSinceMs?: number
-  /** It only waits for a member of its group, which holds no dependent back. Needs the capability `memberGroups`. */
+  /** It only waits for a member of its group, which holds no dependent back. */
   readonly awaitsMember?: boolean
   /** What the rollout waits for, or why it is paused. Empty otherwise. */
   readonly reason: string
   /** The id of the task that paused the rollout or caused its rollback. */
   readonly failedTask?: string
   readonly rollback?: Rollback
-  /** For a restart, the spec version whose spec it runs again. Needs the capability `submittedSpecs`. */
+  /** For a restart, the spec version whose spec it runs again. */
   readonly restartOf?: number
-  /** Needs level 5. */
   readonly canary?: CanaryRecord
-  /** The spec versions of earlier rollouts' canaries that were never promoted, and still had tasks. Needs level 8. */
+  /** The spec versions of earlier rollouts' canaries that were never promoted, and still had tasks. */
   readonly formerCanaries?: readonly number[]
-  /** The slots that try the version until it has passed in one of them. Needs the capability `trialSlots`. */
+  /** The slots that try the version until it has passed in one of them. */
   readonly trialSlots?: readonly number[]
   readonly isPausedByRequest?: boolean
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
@@ -140,7 +139,7 @@ export function wasUnobserved(
 
 export const portStates = ['accepted', 'waiting', 'failed'] as const
 
-/** What the leader found when it connected to the routed ports of a version. Needs level 6. */
+/** What the leader found when it connected to the routed ports of a version. */
 export interface PortCheck {
   readonly specVersion: number
   /** `failed`: a port still refused after `progressDeadlineMs`. */

@@ -27,10 +27,7 @@ export interface ServicePlan {
   readonly leastRunning: number
   /** Slots that would not get a task of the new spec. */
   readonly unplaced?: Unplaced
-  /**
-   * Why the update would stop after these steps: it waits for a member of clustered software that does not work.
-   * @since 0.10.0
-   */
+  /** Why the update would stop after these steps: it waits for a member of clustered software that does not work. */
   readonly memberWait?: string
 }
 

@@ -1,6 +1,6 @@
 /** Recognises services that are not jobs, but whose tasks are meant to exit: periodic ones, and those that run once. Pure. */
 
-import type { ServiceSpec } from '../spec/service.js'
+import type { Service, ServiceSpec } from '../spec/service.js'
 import { isServer } from '../stacks/stack-mode.js'
 import { endedByOwnFault, type Task } from './task.js'
 import { hasReason, type TaskWithReason } from './task-status.js'
@@ -23,9 +23,26 @@ export function runsOnce(spec: ServiceSpec): boolean {
   return spec.restart?.when === 'none' && spec.mode?.job === undefined && !isServer(spec)
 }
 
+/** True for a job without a schedule, and for a one-time service: one that stays down after a success, and is no server. */
+export function runsToCompletion(spec: ServiceSpec): boolean {
+  if (spec.mode?.job !== undefined) return spec.mode.schedule === undefined
+  return (spec.restart?.when ?? 'any') !== 'any' && !isServer(spec)
+}
+
+/** True if a rollback or a restore has counted the current version's run as complete, because it had finished before. */
+export function isSkipped({ reverted, specVersion }: Service): boolean {
+  return reverted?.specVersion === specVersion && reverted.isSkipped
+}
+
 /** Only the user can tell a migration, which must not run again, from a service that copies files, which must. */
 export function skippedRunText(name: string): string {
-  return `${name} does not run again, so the files and data that its newer version wrote are still in use; unless it is a migration, run skein service restart ${name}`
+  return `${name} does not run again, because it has finished before, so newer files and data stay in use; unless it is a migration or a seed, run skein service restart ${name}`
+}
+
+/** Why a service is stopped after a restore, and the two ways to go on. @param work The services whose work was skipped. */
+export function heldWorkText(work: readonly string[]): string {
+  const restarts = work.map((name) => `skein service restart ${name}`).join(' and ')
+  return `the restore has skipped the finished work of ${work.join(', ')}, but a volume came back empty; to run that work, use ${restarts}, and then start the stack; to go on without it, only start the stack`
 }
 
 /**

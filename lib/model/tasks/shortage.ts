@@ -1,4 +1,4 @@
-/** Describes the extra node capacity that a service's pending tasks need. Needs feature level 5. */
+/** Describes the extra node capacity that a service's pending tasks need. */
 import { formatMemory } from '../../base/text/size-text.js'
 import { tasksText } from './rebalance.js'
 

@@ -9,7 +9,7 @@ import { describeTaskReason, type TaskReason } from '../reasons/task.js'
 /** Read it with `taskReason` or `taskText`, and write it with `taskStatus`. */
 export interface TaskStatus {
   readonly message: string
-  /** Absent for routine reasons, in reports of older peers, and in records written without the capability `reasonCodes`. */
+  /** Absent for routine reasons, and in records from before 0.7.0. */
   readonly reason?: TaskReason
 }
 
@@ -69,7 +69,7 @@ export function withoutWorkingDir({ workingDir: _, ...reason }: TaskReason): Tas
   return reason
 }
 
-/** Validates and truncates what a worker of any release has reported. */
+/** Validates and truncates what a worker has reported. */
 export function reportedStatus(report: {
   readonly state: string
   readonly message: string
@@ -85,7 +85,7 @@ export function reportedStatus(report: {
     storedCharsMax,
   )
   if (reason.code !== 'unknown' || report.state !== 'running') return status
-  // Older managers and clients read only the text, and must not count the task as healthy either.
+  // Some code reads only the message, so it must also say that the task is unhealthy.
   return { ...status, message: taskStatus({ code: 'health-check-failing', detail: reason.detail }, storedCharsMax).message }
 }
 

@@ -25,7 +25,7 @@ export interface TrafficSample {
   /** Counted on arrival, so also while they wait for a task. A TCP connection or a UDP session counts as one request. */
   readonly requestsPerSecond: number
   readonly errorsPerSecond: number
-  /** Good responses, opened streams and accepted connections. Proxies before 0.6.0 do not count them. */
+  /** Good responses, opened streams and accepted connections. */
   readonly servedPerSecond?: number | undefined
   /** TCP connections that are open now. Those of HTTP routes count as `inFlight`. */
   readonly connections: number

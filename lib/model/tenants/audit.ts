@@ -1,6 +1,6 @@
 /**
  * The records and limits of the audit trail, which lists who made which API call. An entry holds names only, never a value that a
- * caller sent. The trail is kept once all managers support the capability `audit`.
+ * caller sent.
  */
 import type { InNamespace } from './namespace.js'
 
@@ -31,6 +31,6 @@ export interface StoredAudit extends AuditFacts {
   /** Counts the entries from 1. */
   readonly id: number
   readonly atMs: number
-  /** The wall clock, if `atMs` was ahead of it. Needs level 8. */
+  /** The wall clock, if `atMs` was ahead of it. */
   readonly wallMs?: number
 }

@@ -31,7 +31,7 @@ export interface Namespace extends NamespaceSettings {
   readonly createdAtMs: number
   readonly updatedAtMs: number
   readonly version: number
-  /** The leader removes what the namespace holds, and then the namespace. From level 6. */
+  /** The leader removes what the namespace holds, and then the namespace. */
   readonly isPurging?: true
 }
 

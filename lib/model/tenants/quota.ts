@@ -20,17 +20,11 @@ export interface Quota {
   readonly ports?: number
   /** Networks other than `default`. */
   readonly networks?: number
-  /**
-   * Routed networks. Each takes a subnet of the cluster's pool. Default 0.
-   * @since 0.9.0
-   */
+  /** Routed networks. Each takes a subnet of the cluster's pool. Default 0. */
   readonly routedNetworks?: number
   /** Volumes and paths that are bound to a node. */
   readonly volumes?: number
-  /**
-   * The measured data in all volumes. Above it, the services whose volumes grow are stopped.
-   * @since 0.6.0
-   */
+  /** The measured data in all volumes. Above it, the services whose volumes grow are stopped. */
   readonly volumeBytes?: number
   /** Orders of ACME certificates within three hours, failed ones too. */
   readonly acmeOrders?: number

@@ -19,15 +19,14 @@ export interface CatalogService extends InNamespace {
   readonly hostname?: string
   /** Instead of `hostname`, one with a dot. It hides a public host, so only routed networks resolve it. */
   readonly dottedHostname?: string
-  /**
-   * The real name of a service in a namespace. On the wire `name` holds its id, because releases without namespaces would mistake
-   * the real name for a service of `default`. The receiving `Catalog` merges these fields into the entry.
-   */
+  /** A leader of 0.10.0 sends these fields of a service in a namespace here. A `Catalog` merges them into the entry. */
   readonly tenant?: Pick<CatalogService, 'namespace' | 'name' | 'stack'>
   readonly networks: readonly NetworkRef[]
   readonly ports: readonly ResolvedPort[]
+  /** For a service without `ports`: its variable `PORT`. Clients reach it by that number, and by 80. */
+  readonly envPort?: number
   readonly routes?: readonly ResolvedRoute[]
-  /** Set while several versions may serve, if their routes differ or have `assets`. Releases before 0.7.0 ignore it. */
+  /** Set while several versions may serve, if their routes differ or have `assets`. */
   readonly versions?: readonly CatalogVersion[]
   readonly drainMs?: number
   readonly gauge?: GaugeSource
@@ -38,7 +37,7 @@ export interface CatalogService extends InNamespace {
   /** Set if the service may scale to zero: how long a client waits for a task to start. */
   readonly wakeTimeoutMs?: number
   readonly isAsleep?: true
-  /** The service's namespace keeps its containers from reaching a cloud's metadata service. Releases before 0.8.0 ignore it. */
+  /** The service's namespace keeps its containers from reaching a cloud's metadata service. */
   readonly blocksMetadata?: true
   /** The service is stopped, so clients do not wait for a task. */
   readonly isStopped?: true
@@ -55,12 +54,9 @@ export interface CatalogService extends InNamespace {
   readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
   /** The text of each secret that `basicAuth` names. Nodes keep it in memory only. */
   readonly users?: readonly { readonly secret: string; readonly text: string }[]
-  /**
-   * The wire form of routes with access rules; see `control/dispatcher/legacy/guarded-routes`. The receiving `Catalog` merges
-   * this field into the entry.
-   */
+  /** A leader of 0.10.0 sends the routes of a service with access rules here. A `Catalog` merges them into the entry. */
   readonly guarded?: Pick<CatalogService, 'routes'>
-  /** The entry is meant only for nodes of earlier releases. A `Catalog` drops it. */
+  /** A leader of 0.10.0 sends such an entry beside one with `guarded`. A `Catalog` drops it. */
   readonly isStandIn?: true
 }
 

@@ -91,7 +91,7 @@ export function routesWanted({ routes = [] }: ServiceSpec, others: readonly Serv
 }
 
 /** Undefined if the spec's tasks cannot serve these routes as they are. */
-export function withRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec | undefined {
+function withRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec | undefined {
   const wider = plusRoutes(spec, routes)
   try {
     return isDeepStrictEqual(resolveServiceSpec(wider).resolved.task, resolveServiceSpec(spec).resolved.task) ? wider : undefined
@@ -120,7 +120,7 @@ export function withOutgoingRoutes(next: ServiceSpec, routes: readonly Route[]):
   return plusRoutes(next, served)
 }
 
-export function plusRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+function plusRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec {
   return routes.length === 0 ? spec : { ...spec, routes: [...(spec.routes ?? []), ...routes] }
 }
 

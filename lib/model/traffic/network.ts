@@ -58,7 +58,7 @@ export interface Network extends NamedHead {
   readonly engine?: EngineNetwork
   /** The subnet that all nodes share. Set if, and only if, the network is routed. */
   readonly routedSubnet?: string
-  /** Derived from the hosts, or set later. It overrides the engine's option. Needs the capability `routedMtus`. */
+  /** Derived from the hosts, or set later. It overrides the engine's option. */
   readonly routedMtu?: number
 }
 

@@ -60,6 +60,16 @@ export function isReachable(task: Networking): boolean {
   return isContainer(task) || task.ports !== undefined
 }
 
+/** The number in the variable `PORT` of a task that is no container and declares no ports. It is called by name on that port. */
+export function envPortOf(task: Networking & { readonly env?: Readonly<Record<string, string>> }): number | undefined {
+  return isReachable(task) ? undefined : portNumberIn(task.env?.PORT)
+}
+
+export function portNumberIn(text = ''): number | undefined {
+  const number = /^\d{1,5}$/.test(text) ? Number(text) : 0
+  return number >= 1 && number <= 65_535 ? number : undefined
+}
+
 /** True for a container with an address of its own. All other tasks listen on the ports of their node. */
 export function hasOwnAddress(task: Networking): boolean {
   return isContainer(task) && task.container?.networkMode !== 'host'

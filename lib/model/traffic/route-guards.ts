@@ -159,7 +159,7 @@ function narrowed({ stripPath: _stripPath, ...wider }: Route, { host, path }: Ro
 }
 
 /** For each host and path that is served both before and after, the guards that are removed or changed. */
-function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): readonly GuardChange[] {
+export function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): readonly GuardChange[] {
   if (!was.some(isRestricted)) return []
   const [findBefore, findAfter] = [routeFinder(was), routeFinder(now)]
   return [...new Set([...was, ...now].map(routeKey))].flatMap((key) => {

@@ -4,7 +4,6 @@
  */
 
 import { dayMs } from '../../base/clock.js'
-import { levelFor } from '../capabilities.js'
 import { payloadNameSchema } from '../data/payload.js'
 import type { SpecFieldTable } from '../spec/spec-field.js'
 import { bytesFrom, milliseconds, someMilliseconds } from '../spec/spec-values.js'
@@ -13,8 +12,8 @@ import { isAddressRange } from './address-ranges.js'
 import { pathForm } from './http-route.js'
 import type { RouteOptions } from './route-options.js'
 
-const option = { level: levelFor('routeOptions'), change: 'keep', tenant: true } as const
-const ofRateLimit = { ...option, level: levelFor('routeRateLimits') } as const
+const option = { level: 5, change: 'keep', tenant: true } as const
+const ofRateLimit = { ...option, level: 6 } as const
 
 /** RFC 9110 §5.6.2. */
 const tokenForm = /^[-\w!#$%&'*+.^`|~]{1,128}$/
@@ -128,8 +127,8 @@ export const routeOptionFields = {
       domain: { ...option, schema: text(/^[-\w.]{1,253}$/, 'a domain') },
     },
   },
-  preferLocal: { ...option, level: levelFor('upstreamOptions'), schema: flag() },
-  assets: { ...option, level: levelFor('assets'), schema: text(pathForm, 'a path such as /assets') },
+  preferLocal: { ...option, level: 8, schema: flag() },
+  assets: { ...option, level: 7, schema: text(pathForm, 'a path such as /assets') },
   compress: {
     ...option,
     schema: (settings: Schema) => flagOr(settings),
@@ -143,5 +142,5 @@ export const routeOptionFields = {
     ...option,
     fields: { responseMs: { ...option, schema: someMilliseconds }, idleMs: { ...option, schema: milliseconds } },
   },
-  http2: { ...option, level: levelFor('upstreamOptions'), schema: flag() },
+  http2: { ...option, level: 8, schema: flag() },
 } as const satisfies SpecFieldTable<RouteOptions>

@@ -10,8 +10,7 @@ const digests = new WeakMap<CatalogService, string>()
  */
 export function routesDigest(service: CatalogService | undefined): string {
   if (service === undefined) return ''
-  // In the form that is sent to nodes, a service with access rules has its routes in `guarded`.
-  const digest = digests.get(service) ?? digestOf([(service.guarded ?? service).routes, service.ports, service.users])
+  const digest = digests.get(service) ?? digestOf([service.routes, service.ports, service.users])
   digests.set(service, digest)
   return digest
 }

@@ -1,6 +1,6 @@
 /**
  * While a route or port moves between services, what a service actually serves differs from what its spec declares. These records
- * hold the differences. They are written once all managers support feature level 7.
+ * hold the differences.
  */
 import type { ResolvedRoute } from './http-route.js'
 import type { ResolvedPort } from './port.js'

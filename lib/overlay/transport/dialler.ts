@@ -20,7 +20,7 @@ export interface DialOptions {
 
 export const dialDefaultMs = 10_000
 
-interface DiallerDeps extends Pick<ResolvedLinkOptions, 'clock' | 'transport'>, Pick<LinkHost, 'credentials'> {
+interface DiallerDeps extends Pick<ResolvedLinkOptions, 'clock' | 'transport' | 'isForeign'>, Pick<LinkHost, 'credentials'> {
   isStopping(): boolean
   handshake(connection: Connection, purpose: LinkPurpose | undefined, expectedNode: string | undefined): Promise<Link>
 }
@@ -42,6 +42,7 @@ export class Dialler {
   ): Promise<Link> {
     if (this.#deps.isStopping()) throw poolStoppedError()
     if (signal?.aborted) throw abortedDial(address, signal)
+    this.rejectForeign(address)
     const { clock, transport } = this.#deps
     const attempt = new AbortController()
     const onAbort = (): void => attempt.abort(abortedDial(address, signal))
@@ -63,6 +64,12 @@ export class Dialler {
       this.#dials.delete(attempt)
       if (attempt.signal.aborted) connection?.destroy()
     }
+  }
+
+  rejectForeign(address: string): void {
+    if (!this.#deps.isForeign(address)) return
+    const message = `${address} is a loopback address of another host; set listen there to an address that other hosts can reach`
+    throw new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address })
   }
 
   abortAll(): void {

@@ -21,8 +21,7 @@ const responseTimeoutMs = 1_000
 const validMs = 30_000
 
 /**
- * Prefixes the instance id (a random id per process start) of a worker that was started under a name other than its node's. Older
- * releases ignore it.
+ * Prefixes the instance id (a random id per process start) of a worker that was started under a name other than its node's.
  */
 export const renamedMark = 'other-'
 

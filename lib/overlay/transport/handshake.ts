@@ -4,6 +4,7 @@
  */
 import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
+import { firstReleaseOf, releaseVersion } from '../../base/version.js'
 import * as wire from '../../base/wire/index.js'
 import { certificateMaxBytes, chainMax, type Identity, type LinkRole, type LinkSide } from '../../protocol/security/index.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
@@ -151,7 +152,7 @@ export class Handshake {
     const theirs = readHello(payload)
     const agreed = Math.min(ours.max, theirs.max)
     if (agreed < Math.max(ours.min, theirs.min)) {
-      const message = `${this.#self.remote} speaks wire versions ${theirs.min} to ${theirs.max}, this peer ${ours.min} to ${ours.max}; upgrade the older one`
+      const message = versionMismatch(this.#self.remote, ours, theirs)
       // Send no rejection: the other end has both hellos and reaches the same result.
       return failed(new SkeinError('ERR_SKEIN_WIRE_VERSION', message, { ours: ours.max, theirs: theirs.max }))
     }
@@ -220,7 +221,7 @@ export class Handshake {
     }
   }
 
-  /** Rejects a peer that has our own node id. The acceptor detects this first, unless it runs an older release. */
+  /** Rejects a peer that has our own node id. The acceptor detects this first. */
   #rejectOwnId({ node: theirs, role: theirRole }: Identity, theirInstance: string): SkeinError | undefined {
     const { node, role, instance: ours, remote } = this.#self
     if (node === '' || theirs !== node) return undefined
@@ -260,6 +261,14 @@ export class Handshake {
     const rejection = { type: 'refuse', ...errorToWire(forThem), ...(proof && { proof }) }
     return { send: [wire.encode(rejection)], outcome: { type: 'failed', error } }
   }
+}
+
+function versionMismatch(remote: string, ours: VersionRange, theirs: VersionRange): string {
+  if (theirs.max > ours.max)
+    return `${remote} runs a newer skein, which needs feature level ${theirs.min} or higher, and this is skein ${releaseVersion} (level ${ours.max}); upgrade it`
+  const needed = firstReleaseOf(ours.min)
+  const versions = `${remote} runs skein ${firstReleaseOf(theirs.max)} (feature level ${theirs.max}), and this is skein ${releaseVersion}, which works only with ${needed} (level ${ours.min}) or later`
+  return `${versions}; upgrade every node and client to ${needed} first, or stop all peers and start them with ${releaseVersion}`
 }
 
 function readHello(payload: Uint8Array): VersionRange {

@@ -103,6 +103,7 @@ export class LinkPool implements AsyncDisposable {
     this.#dialler = new Dialler({
       clock,
       transport: this.#options.transport,
+      isForeign: this.#options.isForeign,
       credentials: this.#host.credentials,
       isStopping: () => this.#stopping,
       handshake: (connection, purpose, expectedNode) => this.#handshake(connection, 'dialler', purpose, expectedNode),
@@ -168,6 +169,11 @@ export class LinkPool implements AsyncDisposable {
    */
   async dial(address: string, options: DialOptions = {}): Promise<Link> {
     return await this.#dialler.dial(address, options)
+  }
+
+  /** For connections that bypass the pool. @throws {SkeinError} ERR_SKEIN_UNREACHABLE for a loopback address of another host */
+  rejectForeign(address: string): void {
+    this.#dialler.rejectForeign(address)
   }
 
   /**

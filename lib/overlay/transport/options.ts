@@ -2,7 +2,7 @@
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
-import { releaseLevel } from '../../base/version.js'
+import { minimumLevel, releaseLevel } from '../../base/version.js'
 import type { VersionRange } from './handshake.js'
 import type { Transport } from './transport.js'
 import { WsTransport } from './ws-transport.js'
@@ -38,6 +38,8 @@ export interface LinkOptions {
    * Default false.
    */
   readonly isRenamed?: boolean
+  /** True for a loopback address that a peer on another host advertises. It is never dialled. Default: none is. */
+  readonly isForeign?: (address: string) => boolean
   /** Wire versions this end speaks. Only tests set it. */
   readonly versions?: VersionRange
 }
@@ -45,7 +47,7 @@ export interface LinkOptions {
 export type ResolvedLinkOptions = Readonly<Required<LinkOptions>>
 
 /** The wire versions of this release. */
-export const wireVersions: VersionRange = { min: 1, max: releaseLevel }
+export const wireVersions: VersionRange = { min: minimumLevel, max: releaseLevel }
 
 export function resolveLinkOptions(options: LinkOptions): ResolvedLinkOptions {
   const { clock } = options
@@ -61,6 +63,7 @@ export function resolveLinkOptions(options: LinkOptions): ResolvedLinkOptions {
     lastingCalls: new Set<string>(),
     redial: { firstMs: 50, maxMs: 3000 },
     isRenamed: false,
+    isForeign: () => false,
     versions: wireVersions,
     ...options,
   })

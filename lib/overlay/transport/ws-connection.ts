@@ -102,11 +102,5 @@ export class WsConnection implements Connection {
 const reasonMaxBytes = 123
 
 function truncateReason(reason: string): string {
-  const bytes = Buffer.from(reason)
-  if (bytes.length <= reasonMaxBytes) return reason
-  // A character cut in half is read as a replacement character, which is longer.
-  return bytes
-    .subarray(0, reasonMaxBytes)
-    .toString()
-    .replace(/\uFFFD+$/, '')
+  return reason.slice(0, new TextEncoder().encodeInto(reason, new Uint8Array(reasonMaxBytes)).read)
 }

@@ -27,6 +27,8 @@ export interface ListenOptions {
    * This peer's address in its previous run, or in the join string when it bootstraps a cluster. Undefined or '' if it has none.
    */
   readonly last: string | undefined
+  /** Where to listen without `listen` and `last`. Default: a free port of 127.0.0.1. */
+  readonly fallback?: string | undefined
   readonly logger: Logger
 }
 
@@ -86,13 +88,23 @@ export async function advertisedAddress(
   return choice.state === 'found' ? choice.address : first
 }
 
+/**
+ * A free port on the one address of this host that routes to the other peers. Undefined if they are all on loopback.
+ * @param others Empty while no name of the join string resolves. Such names are taken to be behind the default route.
+ */
+export async function routedListen({ interfaces, sourceTo, others }: NetworkLocation): Promise<string | undefined> {
+  const sources = await Promise.all((others.length === 0 ? defaultRouteTargets : hostsOf(others)).map(sourceTo))
+  const choice = chooseByRoute(sources, '0.0.0.0:1', interfaces)
+  return choice.state === 'found' ? formatHostPort({ host: parseAddress(choice.address).host, port: 0 }) : undefined
+}
+
 /** Listens on the configured address. Without a fixed port, a restarted peer tries its previous port so that others find it. */
 export async function listenOnLastPort(
   open: (listen: string) => Promise<LinkPool>,
-  { listen, advertise, last, logger }: ListenOptions,
+  { listen, advertise, last, fallback = '127.0.0.1:0', logger }: ListenOptions,
 ): Promise<LinkPool> {
   const free = listen === undefined || listen.endsWith(':0')
-  if (last === undefined || last === '' || !free || advertise !== undefined) return await open(listen ?? '127.0.0.1:0')
+  if (last === undefined || last === '' || !free || advertise !== undefined) return await open(listen ?? fallback)
   // If a host is configured, reuse only the port: the previous host may have been derived from a wildcard.
   const { host, port } = parseAddress(last)
   const address = formatHostPort({ host: listen === undefined ? host : parseListen(listen).host, port })
@@ -100,6 +112,6 @@ export async function listenOnLastPort(
     return await open(address)
   } catch (error) {
     logger.warn({ address, error: messageOf(error) }, 'the last address is taken; listening on another')
-    return await open(listen ?? '127.0.0.1:0')
+    return await open(listen ?? fallback)
   }
 }

@@ -58,7 +58,7 @@ export class AppSide implements LeaseHolders {
 
   constructor(deps: ApiDeps) {
     const clock = callClockOf(deps)
-    const caller = new CallQueue(new PutBatcher(deps.caller, clock), clock)
+    const caller = new CallQueue(new PutBatcher(deps.caller), clock)
     this.#namespaces = new NamespaceApis({ ...deps, caller, busy: this.#busy })
     const { api, coordinator } = apiOver({ ...deps, caller, busy: this.#busy }, this.#namespaces.get)
     this.#calls = caller

@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.js'
 import { invalidLoggerMessage, isLogger, safeLogger, stderrLogger } from '../../base/loggers.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { ClientLinks, type ClientNetwork } from '../../control/client/connection/client-links.js'
+import { rejectHeldCluster } from '../../control/client/connection/held-cluster.js'
 import { LeaderShortcut } from '../../control/client/connection/leader-shortcut.js'
 import { LinkCaller } from '../../control/client/connection/link-caller.js'
 import { ManagerSelector } from '../../control/client/connection/manager-selector.js'
@@ -34,7 +35,7 @@ export async function connect(url: string, o: ClientOptions = {}): Promise<Clien
 
 /** Like `connect`, over a custom network. @internal */
 export async function connectOver(network: ClientNetwork, url: string, o: ClientOptions = {}): Promise<Client> {
-  const { links, choice, deps } = clientParts(network, url, o.reread, checkConnect(url, o))
+  const { links, choice, deps, open } = clientParts(network, url, o.reread, checkConnect(url, o))
   const app = new AppSide(deps)
   const stop = async (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
@@ -44,7 +45,7 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
   }
   o.signal?.addEventListener('abort', stop, { once: true })
   try {
-    await links.open(o.signal)
+    await open(o.signal)
   } catch (error) {
     await stop()
     throw error
@@ -84,5 +85,7 @@ export function clientParts(network: ClientNetwork, url: string, reread: ClientO
   const choice = new ManagerSelector(links, shortcut)
   const caller = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const self = { node: `client-${makeId(systemRandom)}` }
-  return { links, choice, deps: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }
+  const deps = { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK }
+  const open = async (signal: AbortSignal | undefined) => await rejectHeldCluster(caller, [await links.open(signal)], signal)
+  return { links, choice, deps, open }
 }

@@ -168,6 +168,16 @@ export async function removeRaftDir(dir: StateDir): Promise<void> {
   }
 }
 
+/** Deletes what ties the directory to its node, so that the next start joins as a new one. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
+export async function forgetNode(dir: StateDir): Promise<void> {
+  try {
+    for (const path of [dir.members, dir.db, dir.raft, join(dir.path, 'keys.json'), join(dir.path, 'identity.json')])
+      await rm(path, { recursive: true, force: true })
+  } catch (cause) {
+    throw unusableDirError(dir, cause)
+  }
+}
+
 /** Replaces Node's recursive mkdir, which loops forever if mkdir gives ENOENT under an existing parent (as in /proc). */
 async function makeDirectories(path: string): Promise<void> {
   try {

@@ -20,7 +20,7 @@ const addressesSchema = v.pipe(
   v.record(nameSchema, v.pipe(v.string(), v.check(isDialable))),
   v.check((addresses) => Object.keys(addresses).length > 0),
 )
-const metaSchema = v.object({ announced: v.array(v.tuple([nameSchema, addressesSchema])) })
+const metaSchema = v.object({ announced: v.optional(v.array(v.tuple([nameSchema, addressesSchema])), []) })
 
 export class Announcements {
   readonly #byNode = new Map<string, readonly Endpoint[]>()
@@ -82,13 +82,14 @@ export class Announcements {
 
   #publish(own: ReadonlyMap<string, Addresses>): void {
     if (this.#source === undefined) return
-    const meta = own.size === 0 ? new Uint8Array() : Uint8Array.from(encode({ announced: [...own] }))
+    const fields = own.size === 0 ? {} : { announced: [...own] }
+    const meta = encode(fields)
     if (meta.length > metaBytesMax) {
       const message = `announce: this peer's names and addresses need ${meta.length} bytes, at most ${metaBytesMax}; announce fewer, or use ephemeral keys`
       throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'announcements', size: meta.length, limit: metaBytesMax })
     }
     this.#own = own
-    this.#source.members.setMeta(this.#isWithheld ? new Uint8Array() : meta)
+    this.#source.members.setMeta(this.#isWithheld ? {} : fields)
     this.#read(this.#source.self)
   }
 

@@ -18,7 +18,7 @@ import {
   taskIdsOf,
 } from '../../protocol/contract/peers/endpoint-rows.js'
 
-/** How many of a node's tasks without ports get rows of their own. Releases before 0.5.0 see only those. */
+/** How many of a node's tasks without ports get rows of their own. */
 export const singlesMax = 16
 /** Changes within this time rewrite a shared row once. It grows with the node's tasks, because every node receives each write. */
 const writeDelay = { leastMs: 20, perTaskMs: 2, mostMs: 2_000 }

@@ -22,6 +22,7 @@ import {
   certificateLifetimes,
   checkSecret,
   createInitialAccess,
+  expiryOf,
   foundingRoot,
   issueCertificate,
   issueFrom,
@@ -75,7 +76,7 @@ export interface BootstrapDeps {
 /** How the founding ended for this process: it learned the initial state, or the cluster already exists. */
 export type BootstrapEnd =
   | { readonly type: 'decided'; readonly beginning: InitialClusterState }
-  /** The cluster exists. Its members may be at these addresses or at those in the join string. */
+  /** The cluster exists, or the token may no longer create it. Its members may be at these addresses or at those in the join string. */
   | { readonly type: 'founded'; readonly addresses: readonly string[] }
 
 /** After this time without a response, a plain TCP connection tells an unreachable address from an unresponsive process. */
@@ -141,7 +142,12 @@ export class Bootstrap {
 
   /** False while some address may still turn out to belong to an existing cluster. */
   get #mayBootstrap(): boolean {
-    return !this.#isOver && this.#probes.mayBootstrap(this.#deps.clock.now())
+    return !this.#isOver && !this.#hasExpired && this.#probes.mayBootstrap(this.#deps.clock.now())
+  }
+
+  /** An expired token only joins. A bootstrap that may have been decided in time is still finished, also after a restart. */
+  get #hasExpired(): boolean {
+    return this.#deps.clock.wallMs() >= expiryOf(this.#deps.token.seed) && !this.#core.hasAccepted
   }
 
   /**
@@ -160,6 +166,7 @@ export class Bootstrap {
     })
     const rounds = async (): Promise<void> => {
       for (let round = 0; !this.#isOver; round++) {
+        if (this.#hasExpired) return this.#end.resolve({ type: 'founded' })
         for (const address of await this.#addressesToProbe())
           if (!this.#probing.has(address))
             this.#probing.set(

@@ -18,7 +18,7 @@ export interface FounderInfo {
   readonly address: string
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
-  /** True for a peer without a directory, otherwise omitted. Release 0.1.0 neither sends nor forwards this field. */
+  /** True for a peer without a directory, otherwise omitted. */
   readonly isEphemeral?: boolean
   /** SPKI. */
   readonly publicKey: Uint8Array

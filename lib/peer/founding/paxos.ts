@@ -101,6 +101,11 @@ export class FoundingCore<V> {
     return decided && accepted !== undefined ? { type: 'decided', value: accepted.value } : undefined
   }
 
+  /** True once this process has accepted a value, which may then be chosen. */
+  get hasAccepted(): boolean {
+    return this.#acceptorState.accepted !== undefined
+  }
+
   /** The present participants, including this process, sorted by id. */
   present(nowMs: number): readonly PaxosParticipant[] {
     const seen = [...this.#seenMs.values()].filter(({ atMs }) => nowMs - atMs <= presentMs).map(({ who }) => who)

@@ -1,5 +1,7 @@
 /** Reads this host's CPUs, memory, disk space and network addresses from the operating system. */
+import { createHash } from 'node:crypto'
 import { createSocket } from 'node:dgram'
+import { readFileSync, readlinkSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { cpus, hostname, networkInterfaces } from 'node:os'
@@ -29,6 +31,22 @@ export function thisHost(): SystemInfo {
     pid: process.pid,
     cpus,
     memoryBytes,
+  }
+}
+
+let knownHostId: string | undefined
+
+/** Equal for processes that share a loopback interface. */
+export function hostId(): string {
+  knownHostId ??= createHash('sha256').update(networkNamespace()).digest('base64url').slice(0, 8)
+  return knownHostId
+}
+
+function networkNamespace(): string {
+  try {
+    return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8') + readlinkSync('/proc/self/ns/net')
+  } catch {
+    return hostname() // not Linux
   }
 }
 

@@ -4,7 +4,7 @@
  * to admit it.
  */
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import { joinCluster } from '../../control/client/connection/join-requests.js'
@@ -13,11 +13,12 @@ import type { FoundingRecords } from '../../control/manager/index.js'
 import type { Availability } from '../../model/nodes/node.js'
 import type { TcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
-import { type ParsedJoinString, trustOf, trustOfToken } from '../../protocol/security/index.js'
+import { expiryOf, type ParsedJoinString, trustOf, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 import { Bootstrap, type BootstrapEnd, bootstrapCredentials, handleLateMeet } from '../founding/bootstrap.js'
 import { type InitialClusterState, type MeetResponse, readDecided } from '../founding/founding-messages.js'
 import type { OwnKeys } from '../keys/own-keys.js'
+import { noClusterAdvice } from './join-failure.js'
 import type { StartupWatch } from './startup-watch.js'
 
 export interface ClusterJoinDeps {
@@ -111,7 +112,7 @@ export class ClusterJoin {
       )
       const end = await ended
       if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id))
-        warnOfBootstrap(logger, bootstrap.skipped)
+        warnOfBootstrap(logger, bootstrap.skipped, expiryOf(seed))
       // A majority can bootstrap without the peers that it cannot dial.
       const { wrongAddresses } = bootstrap
       if (wrongAddresses !== undefined) logger.warn({}, `some managers cannot be reached: ${wrongAddresses}`)
@@ -127,15 +128,15 @@ export class ClusterJoin {
  * A peer without stored state cannot distinguish a first deploy from a cluster that is unreachable or gone, so it warns the
  * operator.
  */
-function warnOfBootstrap(logger: Logger, skipped: readonly string[]): void {
+function warnOfBootstrap(logger: Logger, skipped: readonly string[], expiryMs: number): void {
   const where = skipped.length === 0 ? '' : ` (skipped: ${skipped.join(', ')})`
-  logger.warn(
-    { skipped },
-    `bootstrapping a new, empty cluster because none was found${where}; in production, remove expect after the first deploy`,
-  )
+  const advice = Number.isFinite(expiryMs)
+    ? `this token can do that until ${new Date(expiryMs).toISOString()}`
+    : 'this token never expires, so in production, remove expect after the first deploy'
+  logger.warn({ skipped }, `bootstrapping a new, empty cluster because none was found${where}; ${advice}`)
 }
 
-const noClusterAdvice =
+const withoutExpectAdvice =
   'found no cluster to join. If it still runs, check the network and the join addresses. If this is the first deploy, or all managers and their directories are gone, bootstrap with expect or restore a backup'
 
 /** The records that the first leader writes. Every founder can compute them. */
@@ -165,18 +166,22 @@ async function join(
   const { role, root, secret } = token
   const { node: id, name, address } = identity
   own.credentials.replace({ own: undefined, trust: trustOfToken(token) })
+  const withAdvice = (text: string): string => [text, noClusterAdvice(invitation, clock.wallMs()) ?? []].flat().join('. ')
   const response = await joinCluster({
     pool,
     addresses: new SeedResolver([...new Set([...addresses, ...met])], lookup, clock),
     clock,
     random,
     signal,
-    waits: (why) => logger.warn({ why }, `not admitted yet, retrying: ${why}`),
+    waits: (why, error) => logger.warn({ why }, `not admitted yet, retrying: ${foundNoCluster(error) ? withAdvice(why) : why}`),
     keys: own.keys,
     root,
     request: { id, role, secret, name, address, availability, labels, ...(isEphemeral && { isEphemeral }) },
   }).catch((error: unknown) => {
-    if (token.seed !== undefined && isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) logger.error({ addresses }, noClusterAdvice)
+    if (!foundNoCluster(error)) throw error
+    const message = withAdvice(error.message)
+    if (message !== error.message) throw new SkeinError(error.code, message, error.detail, { cause: error })
+    if (token.seed !== undefined) logger.error({ addresses }, withoutExpectAdvice)
     throw error
   })
   await own.certified(own.keys, response)
@@ -189,4 +194,10 @@ async function join(
     managers: response.managers.map(({ node, address }) => ({ node, address })),
     ...(response.raftId !== undefined && { raftId: response.raftId }),
   }
+}
+
+/** A peer without a certificate is itself still looking for the cluster. */
+function foundNoCluster(error: unknown): error is SkeinError {
+  const isNewcomer = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'missing'
+  return isNewcomer || isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
 }

@@ -69,7 +69,10 @@ export class StartupWatch {
       if (event.type !== 'missed') return
       this.recordError(event.error)
       const { error } = event
-      const isRemoved = isRejectionOf(node, error)
+      // Only a manager can tell a starting manager whether it was merely forgotten.
+      const mayTell =
+        this.#runningMs >= 0 || !this.#deps.isManager() || this.#deps.managers().some((each) => each.node === event.node)
+      const isRemoved = mayTell && isRejectionOf(node, error)
       const isDuplicate = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
       // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new or a renamed one
       // stops; otherwise a stolen key could shut down its real owner.

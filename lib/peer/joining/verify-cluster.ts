@@ -78,7 +78,7 @@ interface Restart extends Pick<VerifyClusterOptions, 'dir' | 'token'> {
  */
 export function rejectStandalone({ dir, stored, token, expect = 1 }: Restart): void {
   if (stored.standalone !== true || token.seed === undefined || expect <= 1) return
-  const message = `dir ${dir} holds a cluster that was started without join, but join and expect describe another one; empty the directory (if it was copied into an image, add it to .dockerignore), or remove those options to keep its data`
+  const message = `dir ${dir} holds a cluster that was started without join, but join and expect describe another one. To keep its data and add instances, start it without them, run skein invite manager --dir ${dir}, and give that join string to every instance; expect can then stay. To discard the data, empty the directory (if it was copied into an image, add it to .dockerignore)`
   throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', message, {
     ours: stored.cluster,
     theirs: foundingRoot(token.seed).cluster,

@@ -51,10 +51,8 @@ export async function renewWithToken({
     return await sendRequest({})
   } catch (rejection) {
     if (!isSkeinError(rejection, 'ERR_SKEIN_ALREADY_EXISTS')) throw rejection
-    // The key is not on record. An older manager rejects the certificate as an unknown field, so it is sent only now.
-    const response = await sendRequest({ certificate }).catch((error: unknown) => {
-      throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? rejection : error
-    })
+    // The key is not on record, so the certificate must prove that it was.
+    const response = await sendRequest({ certificate })
     replaceKey()
     return response
   } finally {

@@ -10,6 +10,7 @@ import type { MembershipView as NodeSigns } from '../../control/dispatcher/index
 import { type MemberSnapshot, type MemberView, type SwimDatagrams, SwimRunner, type TcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { loadSavedMembers, MemberFile } from './member-file.js'
+import { encodeMeta, labelIn, type MemberLabel } from './member-meta.js'
 import { StateTimes } from './state-times.js'
 
 export interface PeerMembershipOptions {
@@ -17,7 +18,10 @@ export interface PeerMembershipOptions {
   /** Increases with every start of this peer. */
   readonly epoch: number
   readonly address: string
+  readonly label?: MemberLabel
   readonly pool: LinkPool
+  /** True for an address to which no datagram may be sent. */
+  readonly isForeign?: (address: string) => boolean
   /** If undefined, all messages go over links. */
   readonly datagrams?: SwimDatagrams | undefined
   /** Tests with a plain TCP connection whether an address accepts connections. */
@@ -43,14 +47,19 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
   #left: Promise<void> | undefined
 
   private constructor(options: PeerMembershipOptions, snapshot: MemberSnapshot | undefined) {
-    const { node, epoch, address, pool, datagrams, triage, clock, random, logger } = options
+    const { node, epoch, address, label = {}, pool, datagrams, isForeign, triage, clock, random, logger } = options
     this.#o = options
     this.#runner = new SwimRunner({
       node: node as NodeId,
       epoch,
       address,
+      meta: encodeMeta(label, {}),
       links: pool,
-      datagrams,
+      datagrams: datagrams && {
+        payloadMaxBytes: datagrams.payloadMaxBytes,
+        send: (to, payload) => !isForeign?.(to) && datagrams.send(to, payload),
+        onPacket: (listener) => datagrams.onPacket(listener),
+      },
       triage,
       clock,
       random,
@@ -115,9 +124,14 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
     return this.#runner.member(node)
   }
 
-  /** Publishes data in this member's record. */
-  setMeta(meta: Uint8Array): void {
-    this.#runner.setMeta(meta)
+  /** Publishes these fields in this member's record. */
+  setMeta(fields: object): void {
+    this.#runner.setMeta(encodeMeta(this.#o.label ?? {}, fields))
+  }
+
+  /** The members that advertise this address. */
+  at(address: string): readonly (MemberLabel & { readonly node: string })[] {
+    return this.members().flatMap((each) => (each.address === address ? { node: each.id, ...labelIn(each.meta) } : []))
   }
 
   /** All known members, including this peer. */

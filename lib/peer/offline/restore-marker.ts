@@ -35,7 +35,8 @@ export function differenceOf(
 ): string | undefined {
   if (url.replace(/\/+$/, '') !== marker.url.replace(/\/+$/, '')) return `from ${marker.url}`
   if (run !== marker.run) return `from the backup ${marker.run}`
-  if (skipCompletedJobs && !marker.skipCompletedJobs) return 'without --skip-completed-jobs'
+  if (skipCompletedJobs === (marker.skipCompletedJobs === false))
+    return `${skipCompletedJobs ? 'with' : 'without'} --no-skip-completed-jobs`
   return isRehearsal && !marker.isRehearsal ? 'without --rehearse' : undefined
 }
 

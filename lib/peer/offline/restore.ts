@@ -29,7 +29,7 @@ export interface RestoreOptions extends WarningOptions {
    * Default: the host name with a random suffix.
    */
   readonly name?: string | undefined
-  /** Keeps the jobs that had completed from running again. Default false. */
+  /** Keeps the jobs, one-time services and pre-deploy commands that had completed from running again. Default true. */
   readonly skipCompletedJobs?: boolean | undefined
 }
 
@@ -68,7 +68,7 @@ export interface RestoredCluster {
    * again, or no longer needed.
    */
   readonly missing?: readonly string[]
-  /** What to know before the cluster starts, if anything: the completed jobs that run again, and the access keys that work again. */
+  /** What to know before the cluster starts, if anything: the completed jobs that are skipped or run again, and the access keys that work again. */
   readonly warnings?: readonly string[]
 }
 
@@ -141,7 +141,11 @@ export async function bootstrapFromBackup(
     const head = readHead(line, file)
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
     // `found` queues the blob parts that are decrypted but not yet written. `copies` names all blob files seen so far.
-    const [tables, found, copies] = [new RestoredTables(head, founder), [] as CopyPart[], new Set<string>()]
+    const [tables, found, copies] = [
+      new RestoredTables(head, founder, { skipCompletedJobs }),
+      [] as CopyPart[],
+      new Set<string>(),
+    ]
     const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
     let finishedTables: Tables | undefined
     // Decrypts one chunk into table rows and blob parts. Undefined means the end of the input, which verifies the backup and
@@ -151,7 +155,6 @@ export async function bootstrapFromBackup(
       for (const part of found) copies.add(part.file)
       if (chunk !== undefined) return
       reader.finish()
-      if (skipCompletedJobs) tables.skipCompletedJobs()
       finishedTables = tables.finish(file, copies, run)
     }
     take(start.subarray(headBytes))
@@ -164,7 +167,7 @@ export async function bootstrapFromBackup(
     const restored = finishedTables as Tables
     const missing = missingBlobWarnings(restored)
     const { cluster, created, release } = head
-    const warnings = restoreWarnings(restored, created, founder.nowMs)
+    const warnings = restoreWarnings(restored, created, founder.nowMs, tables.repeated)
     const nodes = [...restored.nodes(), ...(restored.cluster?.rebuild?.nodes ?? [])].map((node) => node.name)
     return {
       dir,

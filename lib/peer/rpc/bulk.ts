@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { Link, LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { type BulkOffer, type BulkSource, type BulkTransport, offerSchema } from '../../protocol/contract/peers/bulk.js'
@@ -140,8 +140,7 @@ function requestOf({ node, address, ticket }: BulkOffer, params: unknown, hops: 
  * leader.
  */
 export function asTransferError(error: unknown): unknown {
-  const isOfLink = retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')
-  return isOfLink ? transferError(messageOf(error), error) : error
+  return retryClassOf(error) !== undefined ? transferError(messageOf(error), error) : error
 }
 
 function transferError(message: string, cause?: unknown): SkeinError {

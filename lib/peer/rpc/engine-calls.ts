@@ -5,7 +5,7 @@
  */
 
 import * as v from 'valibot'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import type { FilesReport } from '../../model/data/files.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
@@ -64,15 +64,7 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
       const head = headOf('pull', { signal, deadlineMs: credentialsWithinMs })
       return (await caller.call('images.credentials', { ref, image, ...(tenant && { tenant }) }, head)) ?? undefined
     },
-    async admit(task, imagePaths, signal) {
-      try {
-        return await caller.call('volumes.admit', { ref, task, imagePaths }, headOf('volumes', { signal }))
-      } catch (error) {
-        // Managers of release 0.4.0 do not check a task's volume data, so let the task start.
-        if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return { type: 'go', existing: [], isGlobal: false }
-        throw error
-      }
-    },
+    admit: (task, imagePaths, signal) => caller.call('volumes.admit', { ref, task, imagePaths }, headOf('volumes', { signal })),
     progress(image, message, tenant) {
       // The next report replaces a lost one.
       caller

@@ -11,7 +11,6 @@ import type { ManagerOptions } from '../../control/manager/index.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
 import { wireNameOf } from '../../protocol/contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../protocol/contract/envelope.js'
-import { fromAnyRelease } from '../../protocol/contract/insight/logs.js'
 import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 import { callEngine } from './engine-calls.js'
@@ -40,8 +39,7 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
     async *remoteLogs(to, task, request, signal) {
       await waitForLink(pool, clock, to, signal)
       const options = { signal, itemValuesMax: lineValuesMax }
-      for await (const line of fromAnyRelease(request, (request) => pool.stream(to, 'agent.logs', { task, request }, options)))
-        yield readLogLine(line)
+      for await (const line of pool.stream(to, 'agent.logs', { task, request }, options)) yield readLogLine(line)
     },
     async forward(to, method, params, head) {
       const { deadlineMs, signal } = head

@@ -10,6 +10,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import type { FullManager } from '../../features/manager-list.js'
 import { oldManagerRejection } from '../../model/level.js'
+import { readProcessReport } from '../../model/nodes/voting.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import type { PeerReport } from '../../protocol/contract/insight/bug-report.js'
 import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
@@ -98,10 +99,18 @@ export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHan
   })
   handlers.set('ingress.ticket', async (value, { identity }) => deps.ingress().issueTicket(identity.node, value))
   handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.handleCall(value, signal))
-  handlers.set('vote.acknowledged', async (value) => manager().vote.acknowledged(readParameters(v.number(), value)))
+  handlers.set('vote.acknowledged', async (value) => manager().voteDesk.acknowledged(readParameters(v.number(), value)))
+  handlers.set('vote.settled', async (value, { identity }) =>
+    manager().voteDesk.isSettled(identity.node, readParameters(v.number(), value)),
+  )
+  handlers.set(
+    'vote.process',
+    async (value, { identity }) =>
+      await manager().voteDesk.recordProcess(identity.node, readProcessReport(value, 'vote.process')),
+  )
   handlers.set(
     'vote.stopping',
-    async (value, { identity }) => await manager().vote.record(identity.node, readParameters(v.boolean(), value)),
+    async (value, { identity }) => await manager().voteDesk.recordStopping(identity.node, readParameters(v.boolean(), value)),
   )
   handlers.set('raft.snapshot', async (value) => {
     const { from, piece } = readParameters(snapshotSchema, value)

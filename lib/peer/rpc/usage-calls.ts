@@ -28,14 +28,5 @@ export function handleUsageRequest(own: OwnUsage, value: unknown): unknown {
 
 export function usageCaller(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): UsageCaller {
   return async (node, request, deadlineMs) =>
-    node === self
-      ? handleUsageRequest(own, request)
-      : await pool.call(node, 'agent.usage', forAnyRelease(request), { deadlineMs })
-}
-
-/** Sends `removed` as `removed?`. The question mark lets a manager older than release 0.7.0 ignore the unknown field. */
-function forAnyRelease(request: UsageRequest): object {
-  if (request.type !== 'hour') return request
-  const { removed, ...older } = request
-  return { ...older, ...(removed && { 'removed?': removed }) }
+    node === self ? handleUsageRequest(own, request) : await pool.call(node, 'agent.usage', request, { deadlineMs })
 }

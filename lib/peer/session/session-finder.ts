@@ -378,8 +378,8 @@ export class SessionFinder {
       const { manager, moved } = way
       const leg = anySignal([signal, moved.signal])
       try {
-        // The question mark lets a manager older than release 0.5.0 ignore the unknown field.
-        const params = { session, 'takesPieces?': true }
+        // Without `takesPieces`, a manager of 0.10.0 sends each assignment as one message.
+        const params = { session, takesPieces: true }
         const pieces = this.#deps.pool.stream(manager.node, 'session.assignments', params, { signal: leg })
         yield* joinPieces(pieces as AsyncIterable<AssignmentPiece>)
         if (way.moved === moved) return

@@ -64,7 +64,7 @@ const helloSchema = v.object({
   }),
 })
 const beatSchema = v.object({ session: short, observation: observationSchema })
-/** With `takesPieces`, the worker accepts a large task assignment split over several messages. */
+/** Every worker sets `takesPieces`: it accepts a large task assignment split over several messages. */
 const listenSchema = v.object({ session: short, takesPieces: v.exactOptional(v.boolean()) })
 const leaveSchema = v.object({ session: short, tasks: v.exactOptional(v.literal('keep')) })
 const reportsSchema = v.object({ session: short, reports: v.pipe(v.array(report), v.maxLength(10_000)) })
@@ -97,9 +97,8 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     return null
   }
   const listen = (node: string, params: unknown, signal: AbortSignal): AsyncIterable<unknown> => {
-    const { session, takesPieces } = readParameters(listenSchema, params)
-    const messages = manager().sessions().assignments(node, session, signal)
-    return takesPieces ? inPieces(messages) : messages
+    const { session } = readParameters(listenSchema, params)
+    return inPieces(manager().sessions().assignments(node, session, signal))
   }
 
   for (const method of ['open', 'report', 'leave'] as const) {

@@ -24,7 +24,7 @@ export async function leaderMetrics(cluster: Cluster, manager: FullManager, cloc
     cluster.nodes.list(call),
     cluster.usage.get(call),
     cluster.problems(call).catch(() => undefined), // the other series do not depend on the list
-    cluster.queues.list(call).catch(() => undefined), // refused below level 5
+    cluster.queues.list(call),
     cluster.caches.status(call),
   ])
   const view = manager.store.view()

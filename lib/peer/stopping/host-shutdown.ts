@@ -3,7 +3,7 @@
  * service manager allows.
  */
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError, messageOf } from '../../base/errors.js'
+import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
@@ -36,11 +36,8 @@ export function moveBudgetMs(stopTimeoutMs: number, stopGraceMs: number): number
   return Math.max(stopTimeoutMs / 4, stopTimeoutMs - stopGraceMs - lastConnectionsMs - closingMs)
 }
 
-/**
- * Resolves when the node should stop its remaining tasks, or with `unsupported` if the cluster's managers do not yet support this
- * (below feature level 7). Never rejects.
- */
-export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number): Promise<'done' | 'unsupported'> {
+/** Resolves when the node should stop its remaining tasks. Never rejects. */
+export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number): Promise<void> {
   const { node, caller, clock, random, logger, quorumGone } = deps
   const beganMs = clock.now()
   try {
@@ -59,12 +56,6 @@ export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number
       await pause(clock, pollMs, quorumGone)
     }
   } catch (error) {
-    const isBelowLevel = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
-    if (isBelowLevel || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) {
-      logger.warn({}, 'draining at shutdown needs feature level 7; stopping without a drain')
-      return 'unsupported'
-    }
     if (!quorumGone.aborted) logger.warn({ error: messageOf(error) }, 'could not drain before the shutdown; stopping all tasks')
   }
-  return 'done'
 }

@@ -4,8 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { LeaseRecord } from '../../model/apps/lease.js'
-import { supports } from '../../model/capabilities.js'
-import { hasHandBack, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
+import { unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
 export interface StopQuorumView {
@@ -20,7 +19,7 @@ export interface StopQuorumView {
 }
 
 export interface QuorumDeps extends Pick<StopQuorumView, 'leavesForGood'> {
-  readonly manager: Pick<Manager, 'node' | 'store' | 'vote' | 'voters'>
+  readonly manager: Pick<Manager, 'node' | 'store' | 'voters'>
   readonly clock: Clock
   /** When the peer's stop began, and when its time is over. */
   readonly beganMs: number
@@ -58,8 +57,6 @@ function isInQuorum({ self, voters }: StopQuorumView): boolean {
 /** Returns at once if no other process is busy. Never rejects. */
 export async function keepQuorum(deps: QuorumDeps): Promise<void> {
   const { manager, clock, beganMs } = deps
-  // Processes can announce a stop only once all managers run a release that supports it.
-  if (!hasHandBack(manager.store.view())) return
   const recordedByMs = clock.now() + recordedWithinMs
   let [untilMs, releasedByMs] = [deps.untilMs, beganMs + earlyForWritesMs + releaseMs]
   for (;;) {
@@ -72,10 +69,9 @@ export async function keepQuorum(deps: QuorumDeps): Promise<void> {
     // A holder that was killed during its stop must not count until its lease expires.
     const view = viewOf(deps, clock.now() < releasedByMs ? leases : leases.filter(({ lastWork }) => lastWork !== 'releasing'))
     if (!isInQuorum(view) || view.busy.every(({ node }) => node === view.self)) return
-    manager.vote.announceStop()
     // Two voters that stop together must not each count on the other. The log orders their stops, so the later one sees both.
     const isRecorded = manager.store.view().node(view.self)?.isStopping && !view.busy.some(({ node }) => node === view.self)
-    if ((isRecorded || clock.now() >= recordedByMs) && !mustStay(view)) return
+    if ((isRecorded || view.voters.length === 1 || clock.now() >= recordedByMs) && !mustStay(view)) return
     await pause(clock, Math.min(pollIntervalMs, untilMs - clock.now()))
   }
 }
@@ -107,7 +103,7 @@ interface LeaseUse {
 function leaseUsesIn(view: StoreView): readonly LeaseUse[] {
   return [...view.leases.all()].flatMap(({ id, node, stopping = [], lastWork }) => {
     const work = unfinishedWork(view, id)
-    const claims = supports(view.cluster, 'lastWork') ? [...view.leases.claimsOfLease(id)] : []
+    const claims = [...view.leases.claimsOfLease(id)]
     const held = claims.filter(({ kind, fence }) => kind !== 'schedule' && fence !== undefined)
     if (work.size + held.length === 0 && lastWork === undefined) return []
     const hasWrites = lastWork === 'registered' || held.some(({ kind }) => kind === 'lock')

@@ -118,13 +118,9 @@ export class PeerShutdown {
     const [node, caller, quorumGone] = [this.#deps.peer.id, this.#deps.caller, this.#quorumGone.signal]
     const unfollow = this.#watchQuorumLoss()
     agent?.announceShutdown()
-    const outcome = await drainForShutdown(
-      { node, caller, clock, random: systemRandom, logger: options.logger, quorumGone },
-      timeoutMs,
-    )
+    await drainForShutdown({ node, caller, clock, random: systemRandom, logger: options.logger, quorumGone }, timeoutMs)
     unfollow?.()
-    // An older cluster would at once restart a stopped task elsewhere, without the data of its image's VOLUME.
-    if (outcome === 'done') this.keepsContainers = false
+    this.keepsContainers = false
     await this.#stop(false, lastConnectionsMs, undefined, lastConnectionsMs)
   }
 

@@ -20,10 +20,15 @@ export function serve(): void {
       return await new HostedPeer(host).start(start, signal)
     },
     async startClient({ url, discover, rereads }, signal) {
-      const { links, choice, deps } = clientParts({ clock: systemClock }, url, rereads ? rereader(host) : undefined, host.logger)
+      const { links, choice, deps, open } = clientParts(
+        { clock: systemClock },
+        url,
+        rereads ? rereader(host) : undefined,
+        host.logger,
+      )
       host.serveCluster(deps)
       host.channel.serve({ stop: () => links.stop() })
-      await links.open(signal)
+      await open(signal)
       if (discover) void links.discoverManagers(choice)
       return deps.self()
     },

@@ -202,7 +202,7 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
 
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
     warnIfUnknown('on', event, this.#options.logger)
-    this.#events.on(event, listener as never)
+    this.#events.listen(event, listener, (present, call) => this.#duringLeaderEvent(present, call))
     if (event === 'stall') this.#sampleIfSubscribed()
     else if (this.#thread.tryCallSync('listen', event) === undefined) void this.#thread.channel.notify('listen', event)
     return this
@@ -243,6 +243,7 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
   async #awaitEnd(): Promise<unknown> {
     const end = await this.#thread.channel.call('ended').catch((failure: unknown) => ({ failure, readings: this.#last }))
     this.#last = end.readings
+    this.#events.forgetLeader()
     // Only after a failure or a hang is any work left.
     void this.#app.finishWork(0)
     await Promise.all([this.#app.stop(AbortSignal.abort()), this.#thread.close()])
@@ -251,9 +252,15 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
   }
 
   #emit(event: keyof PeerEvents, value: unknown): void {
-    if (event === 'leader') this.#leadsInEvent = (value as PeerEvents['leader'][0]).leader === this.id
+    const notify = (): void => this.#events.notify(event, value as never)
     if (event === 'role') this.#remember({ role: (value as PeerEvents['role'][0]).role })
-    this.#events.notify(event, value as never)
+    if (event === 'leader') this.#duringLeaderEvent(value as PeerEvents['leader'][0], notify)
+    else notify()
+  }
+
+  #duringLeaderEvent({ leader }: PeerEvents['leader'][0], call: () => void): void {
+    this.#leadsInEvent = leader === this.id
+    call()
     this.#leadsInEvent = undefined
   }
 

@@ -8,6 +8,7 @@
 
 import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
+import { isLoopbackAddress } from '../../base/host-port.js'
 import { systemRandom } from '../../base/system.js'
 import type { ApiGate } from '../../control/manager/api/gate.js'
 import { BlobStore } from '../../features/blobs/index.js'
@@ -19,8 +20,8 @@ import { Ingress } from '../../runtime/ingress/index.js'
 import { awaitNames } from '../address/await-names.js'
 import { hasAddress, isOnBridge, namedAddress, widenedListen } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
-import { advertisedAddress, listenOnLastPort, openPool } from '../address/listen.js'
-import { hostAddresses, hostSourceTo } from '../host/system-info.js'
+import { advertisedAddress, listenOnLastPort, openPool, routedListen } from '../address/listen.js'
+import { hostAddresses, hostId, hostSourceTo } from '../host/system-info.js'
 import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
@@ -62,7 +63,10 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
   })
   // A restarting manager accepts calls before it has loaded its tables. Those still unanswered by then run again locally.
   if (peer.stored?.role === 'manager') repeatEarlyCalls(peer.handlers, peer.rolesBegun.signal)
-  const last = (await founderAddress(peer)) ?? peer.stored?.address
+  const fallback = await managerListen(peer)
+  // A join that failed may have stored a loopback address.
+  const stored = fallback !== undefined && isLoopbackAddress(peer.stored?.address ?? '') ? undefined : peer.stored?.address
+  const last = (await founderAddress(peer)) ?? stored
   throwIfStopping(peer.stopping.signal)
   const widened = widenedListen({ ...peer.options, last }, hostAddresses)
   if (widened !== undefined)
@@ -70,6 +74,7 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
   peer.pool = await listenOnLastPort((listen) => listenOn(peer, listen), {
     ...peer.options,
     last,
+    fallback,
     ...(widened && { listen: widened }),
   })
 }
@@ -81,6 +86,25 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
 async function founderAddress({ options, plan, seeds }: PeerState): Promise<string | undefined> {
   if (options.expect === undefined || options.listen !== undefined || plan?.invitation?.token.seed === undefined) return undefined
   return namedAddress((await seeds?.list()) ?? [], hostAddresses())
+}
+
+/**
+ * Where a manager without `listen` listens if it is new, or if its last address is gone: the other managers must be able to dial
+ * it. Workers, first peers and managers that have always used loopback open no port to the network.
+ */
+async function managerListen(peer: PeerState): Promise<string | undefined> {
+  const { role, address } = peer.known()
+  if (peer.options.listen !== undefined || role !== 'manager') return undefined
+  if (peer.plan?.invitation === undefined && (address === '' || isLoopbackAddress(address))) return undefined
+  const others = await otherAddresses(peer)
+  if (others.length === 0 && peer.seeds === undefined) return undefined
+  return await routedListen({ interfaces: hostAddresses(), sourceTo: hostSourceTo, others })
+}
+
+/** The addresses of the join string, and those of the other managers. */
+async function otherAddresses(peer: PeerState): Promise<readonly string[]> {
+  const managers = peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address]))
+  return [...((await peer.seeds?.list()) ?? []), ...managers]
 }
 
 async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
@@ -99,7 +123,13 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
   }
   const { name, role, joining } = peer.known()
   const isRenamed = role === 'worker' && joining !== true && peer.options.isNamed && peer.options.name !== name
-  const options = { clock: peer.chores, random: systemRandom, isRenamed, ...(transport && { transport }) }
+  const options = {
+    clock: peer.chores,
+    random: systemRandom,
+    isRenamed,
+    isForeign: peer.isForeign,
+    ...(transport && { transport }),
+  }
   return await openPool(listen, role, host, options)
 }
 
@@ -111,6 +141,7 @@ function admit(peer: PeerState, identity: Identity, version: number, remote: str
     if (manager !== undefined) return manager.keyLinks.admit(identity.key, remote)
     return new SkeinError('ERR_SKEIN_STOPPED', 'only a running manager takes access keys', { what: 'manager' })
   }
+  if (['manager', 'worker', 'newcomer'].includes(identity.role)) peer.loopback.linked(identity.node, remote)
   return peer.manager === undefined ? peer.ownKeys().admit(identity.node) : peer.manager.admit(identity, version)
 }
 
@@ -132,10 +163,7 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
     await awaitNames({ ...peer.options, seeds, bound: peer.thePool().address, interfaces: hostAddresses(), clock, signal })
     throwIfStopping(signal)
   }
-  const others = [
-    ...((await seeds?.list()) ?? []),
-    ...peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address])),
-  ]
+  const others = await otherAddresses(peer)
   const hostNetwork = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others, last: peer.stored?.address }
   const address = await advertisedAddress(peer.thePool(), peer.options.advertise, hostNetwork)
   if (peer.options.advertise === undefined && isOnBridge(address, hostNetwork.interfaces))
@@ -186,14 +214,16 @@ export async function startDatagrams(peer: PeerState): Promise<void> {
 }
 
 export async function startMembership(peer: PeerState): Promise<void> {
-  const { node, epoch, address } = peer.known()
+  const { node, name, epoch, address } = peer.known()
   const [pool, own, { logger }] = [peer.thePool(), peer.ownKeys(), peer.options]
   const membership = await PeerMembership.open({
     node,
     epoch,
     address,
+    label: { name, host: isLoopbackAddress(address) ? hostId() : undefined },
     pool,
     datagrams: peer.datagrams,
+    isForeign: peer.isForeign,
     triage: peer.triage,
     clock: peer.clock,
     random: systemRandom,

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
@@ -16,11 +17,13 @@ import type { Agent } from '../../runtime/agent/index.js'
 import type { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 import type { RoutedNetworks } from '../../runtime/routed/index.js'
+import { ForeignLoopback } from '../address/foreign-loopback.js'
 import type { OwnDirectory } from '../directory/data-directory.js'
 import { OwnIdentity } from '../directory/identity-file.js'
 import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
 import type { EventSources } from '../event-sources.js'
 import { choreClock } from '../host/chore-clock.js'
+import { hostAddresses, hostId } from '../host/system-info.js'
 import { ClusterJoin } from '../joining/enter-cluster.js'
 import type { ManagerRediscovery } from '../joining/rediscover-managers.js'
 import type { StartupPlan } from '../joining/startup-plan.js'
@@ -45,6 +48,16 @@ export class PeerState {
   readonly recentLog: RecentLog
   /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
+  readonly loopback = new ForeignLoopback({
+    interfaces: hostAddresses,
+    given: () => [this.known().address, ...(this.seeds?.known ?? [])],
+    advertisers: (address) => [
+      ...this.managerAddresses().filter((each) => each.address === address),
+      ...(this.membership?.at(address) ?? []).map(({ node, host }) => ({ node, isOnThisHost: host === hostId() })),
+    ],
+  })
+  /** True for a loopback address of another host, which this peer never dials. */
+  readonly isForeign = (address: string): boolean => this.loopback.isForeign(address)
   readonly stopping = new AbortController()
   /** Aborts once the start has opened the manager, if this peer is one. */
   readonly rolesBegun = new AbortController()
@@ -90,6 +103,8 @@ export class PeerState {
   membership: PeerMembership | undefined
   /** When the leader first registered this node. Undefined until then. */
   usableSinceMs: number | undefined
+  /** True once the start has reached its wait for the vote. A manager that opens later does not wait. */
+  isVoteAwaited = false
   eventSources: EventSources | undefined
 
   constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions) {
@@ -103,8 +118,11 @@ export class PeerState {
       () => this.theDirectory().check(),
       options.logger,
     )
+    // Each address of the join string is probed at once, and each probe listens to this signal.
+    setMaxListeners(0, this.stopping.signal)
     this.chores = choreClock(this.clock)
-    this.triage = network.triage ?? tcpTriage(this.clock)
+    const triage = network.triage ?? tcpTriage(this.clock)
+    this.triage = (address, timeoutMs) => (this.isForeign(address) ? Promise.resolve('silent') : triage(address, timeoutMs))
     this.bulk = new PeerBulk({
       clock: this.clock,
       self: () => ({ node: this.id, address: this.known().address }),
@@ -122,6 +140,11 @@ export class PeerState {
 
   get id(): string {
     return this.known().node
+  }
+
+  /** A node's name, if it is this peer's own or in this manager's tables. */
+  nameOf(node: string): string | undefined {
+    return node === this.id ? this.known().name : this.manager?.store.view().node(node)?.name
   }
 
   managerAddresses(): readonly ManagerAddress[] {

@@ -22,6 +22,7 @@ import { HealthMeter } from '../host/health-meter.js'
 import { platformReader } from '../host/platform.js'
 import { freeDiskBytes } from '../host/system-info.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
+import { labelIn } from '../membership/member-meta.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
 import { blobStoreCaller } from '../rpc/blob-store-calls.js'
@@ -65,6 +66,7 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
         triage: peer.triage,
         machines: peer.machines,
         self: () => peer.known(),
+        isPromoted: peer.isVoteAwaited,
         tookPart: () => recordRaftParticipation(peer),
         learn: (update) => peer.keyWork?.learn(update),
         levelIs: (level) => peer.identity.levelIs(level),
@@ -72,7 +74,8 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
         duplicates: () => peer.duplicates.found,
         leaderChanged: (leader, term) => {
           holders.leadsIn(leader === peer.id ? term : undefined)
-          events.leaderChanged(leader, term)
+          const name = leader && (peer.nameOf(leader) ?? labelIn(membership.view(leader)?.meta).name ?? leader)
+          events.leaderChanged({ leader, name, term })
         },
         onLeaderUnseen: () => peer.keyWork?.renew(),
         ingress: () => requireStarted(peer.ingress, 'ingress'),
@@ -104,8 +107,9 @@ async function recordRaftParticipation(peer: PeerState): Promise<void> {
  * Delays a manager's start until its status as a voter has settled, because a rolling deploy stops the next old instance as soon
  * as this one is ready.
  */
-export async function awaitVote({ manager, plan, stopping }: PeerState): Promise<void> {
-  await manager?.vote.settled(plan?.invitation !== undefined, stopping.signal)
+export async function awaitVote(peer: PeerState): Promise<void> {
+  peer.isVoteAwaited = true
+  await peer.manager?.vote.settled(peer.stopping.signal)
 }
 
 /** Adapts gossip and the control file to the current role. */

@@ -31,11 +31,6 @@ export interface AccessKey extends Meta {
 export interface NewAccessKey extends AccessKey {
   /** The string for `connect()` and `--connect`. It cannot be shown again. */
   readonly key: string
-  /**
-   * Set if the key grants more access than its role suggests.
-   * @deprecated Pass `onWarning` to `access.create`, which receives the same text.
-   */
-  readonly warning?: string
 }
 
 /** What `access.create` needs: a name, a role, and optionally a namespace and a lifetime. */
@@ -93,7 +88,6 @@ export const accessMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'admin',
-    level: 5,
   }),
   'access.list': defineMethod({
     result: returns<List<AccessKey>>(),
@@ -101,7 +95,6 @@ export const accessMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'admin',
-    level: 5,
     isList: true,
   }),
   'access.self': defineMethod({
@@ -110,19 +103,14 @@ export const accessMethods = {
     stale: 'always',
     access: 'everybody',
     keyRole: 'any',
-    level: 5,
   }),
   'access.revoke': defineMethod({
     params: byRef,
-    /**
-     * `survivors` are the keys that the revoked key created, directly or indirectly. Null if there are none, and from managers
-     * before 0.8.0.
-     */
+    /** `survivors` are the keys that the revoked key created, directly or indirectly. Null if there are none. */
     result: returns<{ readonly survivors: readonly string[] } | null>(),
     target: ['ref'],
     access: 'operators',
     keyRole: 'admin',
-    level: 5,
   }),
   /** A manager reports the keys that have links to it, once an hour for each key. */
   'access.used': defineMethod({
@@ -131,6 +119,5 @@ export const accessMethods = {
     access: 'managers',
     keyRole: 'none',
     audit: 'refusals',
-    level: 5,
   }),
 }

@@ -27,10 +27,7 @@ export interface CertificateAuthority {
   }[]
   /** During a rotation, the live nodes that still use a certificate from the old root. */
   readonly waitingFor: readonly string[]
-  /**
-   * The certificates of HTTP routes. Absent if no route has `tls`.
-   * @since 0.5.0
-   */
+  /** The certificates of HTTP routes. Absent if no route has `tls`. */
   readonly routes?: readonly RouteCertificate[]
 }
 
@@ -62,7 +59,6 @@ export const authorityMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     audit: 'always',
-    level: 1,
     token: 'shown',
   }),
   /** Returns the new join string. Existing members are not affected. */
@@ -73,10 +69,8 @@ export const authorityMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     audit: 'always',
-    level: 1,
     token: 'replaced',
   }),
-  /** Releases before 0.5.0 refuse `certificates` with ERR_SKEIN_INVALID_OPTION. */
   'ca.show': defineMethod({
     params: v.strictObject({ certificates: v.exactOptional(v.literal(true)) }),
     result: returns<CertificateAuthority>(),
@@ -84,7 +78,6 @@ export const authorityMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'clusterAdmin',
-    level: 1,
   }),
   'ca.rotate': defineMethod({
     result: returns<CertificateAuthority>(),
@@ -92,6 +85,5 @@ export const authorityMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     audit: 'always',
-    level: 1,
   }),
 }

@@ -14,6 +14,8 @@ import { type AnyMethod, methodNames, traitsOf } from './control.js'
 import { type LinkMethod, peerMethods } from './peers/methods.js'
 import { type AccessScope, accessPresets, hasRole, type NeededRole, type Principal } from './principal.js'
 
+type LinkRules = LinkMethod & { readonly level?: number | undefined }
+
 const controlPrefix = 'control.'
 
 /** The name under which a control method is sent on a link. @internal */
@@ -27,10 +29,10 @@ export function isControl(method: string): boolean {
 }
 
 /**
- * The access rules of every method, by its name on the wire. Only a control method has a `level`: the feature level that
- * introduced it.
+ * The access rules of every method, by its name on the wire. A control method that the last release lacks has the
+ * feature level that introduced it.
  */
-export const linkMethods: ReadonlyMap<string, LinkMethod & { readonly level?: number }> = new Map([
+export const linkMethods: ReadonlyMap<string, LinkRules> = new Map([
   ...Object.entries(peerMethods),
   ...methodNames.map((method) => [wireNameOf(method), linkRulesOf(method)] as const),
 ])
@@ -39,7 +41,7 @@ export const linkMethods: ReadonlyMap<string, LinkMethod & { readonly level?: nu
  * The link admits every access key, unless the method is closed to keys (`keyRole: 'none'`). `authorizeKey` checks the key's role
  * later.
  */
-function linkRulesOf(method: AnyMethod): LinkMethod & { readonly level: number } {
+function linkRulesOf(method: AnyMethod): LinkRules {
   const { access, keyRole, lane, level, isBulk } = traitsOf(method)
   return {
     scopes: { ...accessPresets[access], ...(keyRole !== 'none' && { key: 'any' }) },

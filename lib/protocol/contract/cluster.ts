@@ -206,8 +206,7 @@ export interface Cluster extends Topics, Coordination {
   /**
    * Streams the cluster's current state as one encrypted file. `writeBackup` saves the file, and `restoreBackup` founds a
    * cluster from it. See docs/guides/backup.md for the contents. The passphrase never leaves this process. Iterate only once.
-   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_PRECONDITION (the manager is of an older
-   * release), ERR_SKEIN_ABORTED
+   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_ABORTED
    * @example
    * import { pipeline } from 'node:stream/promises'
    *

@@ -4,7 +4,7 @@
  * these declarations, never on a method's name.
  *
  * The defaults are the strictest choices: a method is a write that accepts no parameters and returns null, and a read is never
- * stale. Permissions, the feature level and a write's target have no default.
+ * stale. Permissions and a write's target have no default.
  */
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -45,10 +45,10 @@ interface Common<Params> {
   /** The parameter that names the namespace whose audit trail gets the entry. Default: the namespace of the call. */
   readonly auditedIn?: keyof Params & string
   /**
-   * The feature level of the first release that implements the method. The operations that it writes have feature levels of their
-   * own.
+   * For a method that the last release lacks, `levelFor` of its capability. The operations that it writes have feature levels of
+   * their own.
    */
-  readonly level: number
+  readonly level?: number
   /**
    * The class of calls whose in-flight limit it shares. Default `other`. A call in `upkeep` also bypasses the link's send queue,
    * which large writes may fill for seconds.

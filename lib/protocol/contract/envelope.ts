@@ -8,7 +8,7 @@ import * as v from 'valibot'
 import { parseHostPort } from '../../base/host-port.js'
 import { stackWriteKinds } from '../../model/stacks/release.js'
 import { type KeyHolder, keyRoles, labelOfKey } from '../../model/tenants/access-key.js'
-import { allNamespaces, defaultNamespace, namespaceForm } from '../../model/tenants/namespace.js'
+import { allNamespaces, namespaceForm } from '../../model/tenants/namespace.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
 import { traitsOf, type UnaryMethod } from './control.js'
@@ -65,7 +65,6 @@ export type ControlEnvelope = v.InferOutput<typeof callEnvelopeSchema>
 
 type Hop = 'direct' | 'forwarded'
 
-/** Earlier releases ignore the fields that end in `?`. See `base/wire/known-fields`. */
 export function callEnvelope(
   params: unknown,
   { requestId, deadlineMs, by, principal, namespace, deploy }: CallHead,
@@ -78,9 +77,9 @@ export function callEnvelope(
     deadlineMs,
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { by: node }),
-    ...(deploy && ('place' in deploy ? { deploy } : { 'deploy?': deploy })),
+    ...(deploy && { deploy }),
     ...principalFields(principal),
-    ...namespaceField(namespace),
+    ...(namespace !== undefined && { namespace }),
   }
 }
 
@@ -89,38 +88,24 @@ export function streamEnvelope(params: unknown, { principal, namespace }: Stream
   return {
     params,
     forwarded: hop === 'forwarded',
-    ...(node !== undefined && { 'by?': node }),
+    ...(node !== undefined && { by: node }),
     ...principalFields(principal),
-    ...namespaceField(namespace),
+    ...(namespace !== undefined && { namespace }),
   }
 }
 
-/** An earlier release has only `default`. That release may ignore the field for `default`, and must refuse any other namespace. */
-function namespaceField(namespace: string | undefined): object | undefined {
-  if (namespace === undefined) return undefined
-  return isFoundInEveryRelease(namespace) ? { 'namespace?': namespace } : { namespace }
-}
-
-export function isFoundInEveryRelease(namespace: string): boolean {
-  return namespace === defaultNamespace || namespace === allNamespaces
-}
-
-/** `key` has no `?` suffix, so a release that cannot enforce an access key's role rejects the call. */
 function principalFields(principal: Principal | undefined): object | undefined {
   if (principal === undefined) return undefined
   const { role, name, from, key } = principal
   return {
-    'role?': role,
-    ...(name !== undefined && { 'who?': name }),
-    ...(from !== undefined && { 'from?': from }),
+    role,
+    ...(name !== undefined && { who: name }),
+    ...(from !== undefined && { from }),
     ...(key && { key }),
   }
 }
 
-/**
- * The caller of a method that arrived on a link. Clients share a token and have no name, so their host stands in for one. A manager
- * before release 0.5.0 does not pass the role on; it has authorised the call itself.
- */
+/** The caller of a method that arrived on a link. Clients share a token and have no name, so their host stands in for one. */
 export function principalOf(
   { role, node }: Pick<Identity, 'role' | 'node'>,
   remote: string,

@@ -15,7 +15,6 @@ export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string | und
 /**
  * With any of these, the job's one task is attached to the caller. It starts when you read the run, and is stopped if the
  * connection breaks. Its output is not logged.
- * @since 0.8.0
  */
 export interface JobStreams {
   /** Standard input, and new sizes of the terminal. If it throws, the task is stopped before it sees the end of its input. */

@@ -30,11 +30,6 @@ export interface NamespaceDetail extends Namespace {
   readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
   /** From `create` only: what earlier namespaces of this name have left on the nodes. The new namespace gets none of it. */
   readonly earlier?: readonly EarlierData[]
-  /**
-   * From `create` only, if the cluster runs containers and `blockMetadata` was left out.
-   * @deprecated Pass `onWarning` to `namespaces.create`, which receives the same text.
-   */
-  readonly warning?: string
 }
 
 /** The data of a namespace that was removed, or that is newer than the backup from which the cluster was restored. */
@@ -51,10 +46,7 @@ export interface EarlierData {
 export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
-  /**
-   * The id of an earlier namespace of this name, whose volumes and copies the new one gets.
-   * @since 0.6.0
-   */
+  /** The id of an earlier namespace of this name, whose volumes and copies the new one gets. */
   readonly adopt?: string | undefined
   /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
@@ -167,12 +159,12 @@ const byName = v.strictObject({ name: shortText })
 export const namespaceMethods = {
   'namespaces.create': defineMethod({
     params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),
-    result: returns<NamespaceDetail>(),
+    // `warning` is set if the cluster runs containers and `blockMetadata` was left out.
+    result: returns<NamespaceDetail & { readonly warning?: string }>(),
     target: ['name'],
     access: 'operators',
     keyRole: 'clusterAdmin',
     auditedIn: 'name',
-    level: 5,
   }),
   'namespaces.get': defineMethod({
     params: byName,
@@ -181,7 +173,6 @@ export const namespaceMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'any',
-    level: 5,
   }),
   'namespaces.list': defineMethod({
     params: byFilter,
@@ -190,7 +181,6 @@ export const namespaceMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'any',
-    level: 5,
     isList: true,
   }),
   'namespaces.update': defineMethod({
@@ -205,7 +195,6 @@ export const namespaceMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     auditedIn: 'name',
-    level: 5,
   }),
   'namespaces.check': defineMethod({
     params: v.strictObject({
@@ -222,7 +211,6 @@ export const namespaceMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   'namespaces.contents': defineMethod({
     params: byName,
@@ -230,7 +218,6 @@ export const namespaceMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 6,
   }),
   /** Returns the contents that will be removed. A retry with the same request id lists nothing. */
   'namespaces.purge': defineMethod({
@@ -240,7 +227,6 @@ export const namespaceMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     auditedIn: 'name',
-    level: 6,
   }),
   'namespaces.remove': defineMethod({
     params: byName,
@@ -248,6 +234,5 @@ export const namespaceMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     auditedIn: 'name',
-    level: 5,
   }),
 }

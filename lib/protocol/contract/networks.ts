@@ -6,7 +6,6 @@
 
 import type { Agent } from 'node:http'
 import * as v from 'valibot'
-import { levelFor } from '../../model/capabilities.js'
 import { nodesMax } from '../../model/nodes/node.js'
 import { mtuRange } from '../../model/routed/network.js'
 import { reportTextMax } from '../../model/routed/plan.js'
@@ -71,17 +70,13 @@ export interface NetworkSpec {
   /**
    * Gives each container an address that works on every node, through WireGuard. It cannot be changed later. `engine.subnet` and
    * the driver option `com.docker.network.driver.mtu` apply to all nodes. This is a preview.
-   * @since 0.9.0
    */
   readonly routed?: boolean | undefined
   /** Applies to containers only. */
   readonly engine?: EngineNetwork | undefined
   /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
-  /**
-   * Up to 8,192 characters that skein stores and never reads. They are not kept secret.
-   * @since 0.5.0
-   */
+  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. */
   readonly note?: string | undefined
 }
 
@@ -109,7 +104,6 @@ export interface Networks {
   setPool(range: string, o?: Call): Promise<void>
   /**
    * Sets the largest packet that a routed network sends between nodes. It applies within seconds, and restarts no task.
-   * @since 0.10.0
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the network is not routed)
    */
   setMtu(ref: string, mtu: number, o?: Call): Promise<void>
@@ -223,7 +217,6 @@ export const networkMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   /** Throws what the creation of these routed networks would throw. Returns the subnets that they would get, in their order. */
   'networks.plan': defineMethod({
@@ -234,21 +227,18 @@ export const networkMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: levelFor('routedNetworks'),
   }),
   'networks.setPool': defineMethod({
     params: v.strictObject({ range: v.string() }),
     target: [],
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: levelFor('routedNetworks'),
   }),
   'networks.setMtu': defineMethod({
     params: v.strictObject({ ref, mtu: v.number() }),
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: levelFor('routedMtus'),
   }),
   /** The node `ref` reports on its routed networks. */
   'networks.report': defineMethod({
@@ -257,7 +247,6 @@ export const networkMethods = {
     access: 'agents',
     keyRole: 'none',
     audit: 'refusals',
-    level: levelFor('routedNetworks'),
   }),
   'networks.get': defineMethod({
     params: byRef,
@@ -266,7 +255,6 @@ export const networkMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
   }),
   'networks.list': defineMethod({
     params: byFilter,
@@ -275,7 +263,6 @@ export const networkMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
     isList: true,
   }),
   'networks.remove': defineMethod({
@@ -283,6 +270,5 @@ export const networkMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
 }

@@ -36,7 +36,7 @@ export interface Node extends Meta {
   readonly state: NodeState
   /** The reason for the state, or what keeps the node from running some tasks. */
   readonly why: string
-  /** `why` for programs. The client always sets it, also with an older manager. */
+  /** `why` for programs. The client always sets it. */
   readonly reason?: NodeReason
   /** True for the leader. */
   readonly leader: boolean
@@ -72,31 +72,20 @@ export interface NodeLoad {
   /**
    * Free bytes on the data directory's disk. Absent for a node without a directory. Lists of over 5,000 nodes include this field
    * and the following ones only for managers.
-   * @since 0.2.0
    */
   readonly diskFreeBytes?: number
-  /**
-   * Free bytes on the fullest disk that holds Docker's volumes, images or containers. Absent if the peer cannot see them.
-   * @since 0.10.0
-   */
+  /** Free bytes on the fullest disk that holds Docker's volumes, images or containers. Absent if the peer cannot see them. */
   readonly engineDiskFreeBytes?: number
-  /**
-   * Whether Docker's `live-restore` is on. Only a peer with `keepTasks` reports it.
-   * @since 0.10.0
-   */
+  /** Whether Docker's `live-restore` is on. Only a peer with `keepTasks` reports it. */
   readonly liveRestore?: boolean
   /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
   readonly syncMs?: number
   /**
    * How long the oldest unfinished write to the data directory has waited, in steps of 2,000 ms. Absent if none waits. From
    * 10,000 on, the disk counts as stalled.
-   * @since 0.9.0
    */
   readonly writeAgeMs?: number
-  /**
-   * The mean event loop lag of the last 30 s in milliseconds, ignoring isolated stalls.
-   * @since 0.7.0
-   */
+  /** The mean event loop lag of the last 30 s in milliseconds, ignoring isolated stalls. */
   readonly sustainedLagMs?: number
   /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
   readonly datagrams?: boolean
@@ -104,10 +93,7 @@ export interface NodeLoad {
   readonly certificateEnds?: Date
   /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
-  /**
-   * The version of Node.js that runs the peer. Absent on other runtimes.
-   * @since 0.7.0
-   */
+  /** The version of Node.js that runs the peer. Absent on other runtimes. */
   readonly nodeVersion?: string
   /** The MTU of the host's default route, and the largest MTU of its Docker bridges. Absent while no bridge is in use. */
   readonly mtu?: { readonly host: number; readonly containers: number }
@@ -220,7 +206,6 @@ export const nodeMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
     isList: true,
   }),
   'nodes.get': defineMethod({
@@ -230,16 +215,14 @@ export const nodeMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
   }),
-  /** `holdMs`: how long a drain lets tasks run that no other node can take. Releases before 0.3.0 refuse it. */
+  /** `holdMs`: how long a drain lets tasks run that no other node can take. */
   'nodes.availability': defineMethod({
     params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count) }),
     result: returns<Node>(),
     target: ['ref', 'availability'],
     access: 'ownNode',
     keyRole: 'clusterAdmin',
-    level: 1,
   }),
   /** Records that the node's host is shutting down. The node repeats the call until no task is moving. */
   'nodes.shutdown': defineMethod({
@@ -248,7 +231,6 @@ export const nodeMethods = {
     target: ['ref'],
     access: 'ownNode',
     keyRole: 'clusterAdmin',
-    level: 7,
   }),
   'nodes.label': defineMethod({
     params: labelChange,
@@ -256,7 +238,6 @@ export const nodeMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 1,
   }),
   'nodes.role': defineMethod({
     params: v.strictObject({ ref, role: nodeRole }),
@@ -264,7 +245,6 @@ export const nodeMethods = {
     target: ['ref', 'role'],
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 1,
   }),
   /** Like `nodes.remove` with `force`, for a node that removes itself. */
   'nodes.leave': defineMethod({
@@ -272,14 +252,12 @@ export const nodeMethods = {
     target: ['ref'],
     access: 'ownNode',
     keyRole: 'clusterAdmin',
-    level: 5,
   }),
   'nodes.remove': defineMethod({
     params: v.strictObject({ ref, force: v.boolean() }),
     target: ['ref'],
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 1,
   }),
   /** The results of testing which nodes can connect to each other's addresses. */
   'nodes.dials': defineMethod({
@@ -288,7 +266,6 @@ export const nodeMethods = {
     stale: 'always',
     access: 'everybody',
     keyRole: 'clusterAdmin',
-    level: 6,
   }),
   'hosts.check': defineMethod({
     params: v.strictObject({ ref: v.exactOptional(shortText) }),
@@ -296,6 +273,5 @@ export const nodeMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'clusterAdmin',
-    level: 5,
   }),
 }

@@ -37,7 +37,7 @@ export interface StackRecall {
 
 const stack = shortText
 /** The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. */
-const deployers = { access: 'operators', keyRole: 'deployer', level: 7 } as const
+const deployers = { access: 'operators', keyRole: 'deployer' } as const
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 /** A service's state as the client saw it. */
 const seen = v.strictObject({ id: shortText, version: count, specVersion: count, isRolling: v.boolean() })
@@ -82,6 +82,7 @@ export const releaseRunMethods = {
         }),
       ),
       isDetached: v.boolean(),
+      revertAccessRules: v.optional(v.boolean()),
       withinMs: v.optional(count),
       builtImages: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(1_000))), v.maxLength(builtImagesMax))),
     }),
@@ -90,7 +91,6 @@ export const releaseRunMethods = {
   /** Stores the warnings of a deploy, for the clients that follow it and for the history. */
   'releases.warn': defineMethod({
     ...write,
-    level: 8,
     params: v.strictObject({ stack, id: shortText, warnings: v.array(note), omitted: count }),
     audit: 'refusals',
   }),

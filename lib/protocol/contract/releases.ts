@@ -49,15 +49,9 @@ export interface StackRelease {
   readonly outcome: ReleaseOutcome
   /** Why the release did not succeed. */
   readonly reason?: string
-  /**
-   * What the deploy warned of, except the notes about its files.
-   * @since 0.8.0
-   */
+  /** What the deploy warned of, except the notes about its files. */
   readonly warnings?: readonly Note[]
-  /**
-   * The `message` of its deploy or rollback.
-   * @since 0.10.0
-   */
+  /** The `message` of its deploy or rollback. */
   readonly message?: string
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
@@ -65,10 +59,7 @@ export interface StackRelease {
   readonly selection?: readonly string[]
   /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
   readonly isFound?: boolean
-  /**
-   * The mode of its services. Absent for `swarm`.
-   * @since 0.8.0
-   */
+  /** The mode of its services. Absent for `swarm`. */
   readonly mode?: 'compose'
   /** Compose's name for the project, if the files were read by Compose's rules. */
   readonly project?: string
@@ -88,13 +79,13 @@ export interface StackRelease {
 export interface RollbackTarget {
   readonly number: number
   readonly isNewest: boolean
-  /** The number of the newest release, if that has succeeded. Older managers omit this. */
+  /** The number of the newest release, if that has succeeded. */
   readonly succeeded?: number
-  /** The release ended before it had written all its changes. Older managers omit this. */
+  /** The release ended before it had written all its changes. */
   readonly isPartial?: boolean
   readonly specs: readonly ServiceSpec[]
-  /** The services that run once, and that the rollback would run again. Older managers omit this. */
-  readonly reruns?: readonly string[]
+  /** The jobs and one-time services that the rollback writes without running them. */
+  readonly skipped?: readonly string[]
   /** The services whose scale this or a later release has stated. */
   readonly scaled: readonly string[]
   /** What was removed since, and created again under its name. */
@@ -114,16 +105,14 @@ export const releaseMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 5,
     isList: true,
   }),
   'releases.target': defineMethod({
-    params: v.strictObject({ stack, to: v.optional(count) }),
+    params: v.strictObject({ stack, to: v.optional(count), revertAccessRules: v.optional(v.boolean()) }),
     result: returns<RollbackTarget>(),
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Returns the deploy's `place`, the number that orders it among concurrent deploys. */
   'releases.enter': defineMethod({
@@ -133,7 +122,6 @@ export const releaseMethods = {
     target: [],
     access: 'operators',
     keyRole: 'deployer',
-    level: 6,
   }),
   /** Ends a deploy. Refused if another has written after `since`. With `isUnchanged`, supersedes the deploys that began earlier. */
   'releases.leave': defineMethod({
@@ -142,11 +130,10 @@ export const releaseMethods = {
     target: ['stack'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 6,
   }),
   /**
    * Opens a release, and returns its id and number. Waits while another deploy of the stack writes. Refused if one has written
-   * after the store version `since`. Null below level 5.
+   * after the store version `since`.
    */
   'releases.begin': defineMethod({
     params: v.strictObject({
@@ -155,11 +142,10 @@ export const releaseMethods = {
       place: v.optional(count),
       scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
       rollbackTo: v.optional(count),
-      /** From level 7: identifies the call of a rollback, so that its retry finds this release. */
+      /** Identifies the call of a rollback, so that its retry finds this release. */
       request: v.optional(shortText),
-      /** From level 10. */
       message: v.optional(v.pipe(v.string(), v.maxLength(messageLengthMax))),
-      /** From level 8: the services of a partial deploy. */
+      /** The services of a partial deploy. */
       selection: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax))),
       /** The files have a service outside the selection that is not deployed. */
       lacksServices: v.optional(v.boolean()),
@@ -167,11 +153,10 @@ export const releaseMethods = {
       services: v.optional(v.array(spec)),
       removed: v.optional(v.array(shortText)),
     }),
-    result: returns<{ readonly id: string; readonly number: number } | null>(),
+    result: returns<{ readonly id: string; readonly number: number }>(),
     target: ['stack'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /**
    * Records a release's outcome and stage: 'writing' (other deploys wait), 'partial' (more is still to be written) or 'written'.
@@ -184,7 +169,7 @@ export const releaseMethods = {
       stage: v.picklist(releaseStages),
       outcome: v.optional(v.picklist(['succeeded', 'failed', 'interrupted', 'superseded'])),
       reason: v.optional(v.pipe(v.string(), v.maxLength(512))),
-      /** From level 8: the code of the error. */
+      /** The code of the error. */
       code: v.optional(shortText),
     }),
     audit: 'refusals',
@@ -193,13 +178,11 @@ export const releaseMethods = {
     target: ['stack'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   'releases.forget': defineMethod({
     params: v.strictObject({ stack }),
     target: ['stack'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
 }

@@ -52,10 +52,14 @@ export interface ServiceRollouts {
    * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
    * good version that differs from the current spec. Settings that were changed apart from a version stay.
    * The result has the replaced spec in `previous`, and access rules that were removed in `rollout.warnings`.
+   * Routes keep their access rules, unless `revertAccessRules` is set.
    * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
-  rollback(ref: ServiceRef, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
+  rollback(
+    ref: ServiceRef,
+    o?: WaitingCall & { readonly to?: number | undefined; readonly revertAccessRules?: boolean | undefined },
+  ): Promise<Service>
   /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
   versions(ref: ServiceRef, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
   /**
@@ -91,7 +95,6 @@ export interface ServiceRollouts {
   /**
    * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
    * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay.
-   * @since 0.5.0
    * @throws ERR_SKEIN_PRECONDITION during a rollout, while tasks start or stop, or if the budget allows no move
    * @throws ERR_SKEIN_NOT_CONVERGED with `wait`, if a move fails or the deadline passes
    * @example
@@ -113,12 +116,11 @@ export interface ServiceRollouts {
  */
 export const rolloutMethods = {
   'rollouts.rollback': defineMethod({
-    params: v.strictObject({ ref, to: v.optional(count) }),
+    params: v.strictObject({ ref, to: v.optional(count), revertAccessRules: v.optional(v.boolean()) }),
     result: returns<Service>(),
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
   'rollouts.steer': defineMethod({
     params: v.strictObject({ ref, action: v.picklist(['pause', 'resume']) }),
@@ -126,7 +128,6 @@ export const rolloutMethods = {
     target: ['ref', 'action'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
   'rollouts.decide': defineMethod({
     params: v.strictObject({ ref, action: v.picklist(['promote', 'abort']) }),
@@ -134,7 +135,6 @@ export const rolloutMethods = {
     target: ['ref', 'action'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   'services.rebalance': defineMethod({
     params: byRef,
@@ -142,7 +142,6 @@ export const rolloutMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   'services.planRebalance': defineMethod({
     params: byRef,
@@ -150,9 +149,7 @@ export const rolloutMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'viewer',
-    level: 5,
   }),
-  /** Releases before 0.5.0 refuse `changes`. */
   'rollouts.versions': defineMethod({
     params: v.strictObject({ ref, changes: v.optional(v.boolean()) }),
     result: returns<{ readonly items: readonly ServiceVersion[]; readonly stale?: boolean }>(),
@@ -160,7 +157,6 @@ export const rolloutMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 3,
   }),
   'nodes.planDrain': defineMethod({
     params: byRef,
@@ -168,7 +164,6 @@ export const rolloutMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 5,
   }),
   /** `missing` says whether secrets, configs and networks that do not exist fail the plan, or are assumed to exist. */
   'rollouts.plan': defineMethod({
@@ -176,13 +171,12 @@ export const rolloutMethods = {
       specs: v.array(spec),
       missing: v.picklist(['refuse', 'assume']),
       removed: v.optional(v.array(shortText)),
-      /** From level 7: plans the specs as one release. `unbuilt` are changed services whose images do not exist yet. */
+      /** Plans the specs as one release. `unbuilt` are changed services whose images do not exist yet. */
       release: v.optional(v.strictObject({ pruned: v.array(shortText), unbuilt: v.array(spec) })),
     }),
     result: returns<{ readonly items: readonly ServicePlan[] }>(),
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
 }

@@ -29,10 +29,7 @@ export interface PathStep {
   readonly unknown?: boolean
   /** What was found, for a person to read. */
   readonly text: string
-  /**
-   * Set for a published port and for a sleeping service.
-   * @since 0.7.0
-   */
+  /** Set for a published port and for a sleeping service. */
   readonly reason?: PathStepReason
 }
 
@@ -110,7 +107,6 @@ export const routeMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: 'always',
-    level: 3,
   }),
   /** Waits until every proxy serves the present routes of these services, by id. `problems` is empty if they all do. */
   'routes.confirm': defineMethod({
@@ -122,7 +118,6 @@ export const routeMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'viewer',
-    level: 8,
   }),
   /** `addresses` are those of the URL's host, as the caller resolves it. */
   'routes.why': defineMethod({
@@ -132,7 +127,6 @@ export const routeMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 3,
   }),
 }
 
@@ -144,7 +138,6 @@ export const certificateMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 5,
   }),
   /** Returns before the ACME order begins. */
   'certificates.renew': defineMethod({
@@ -154,6 +147,5 @@ export const certificateMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: 'always',
-    level: 5,
   }),
 }

@@ -37,6 +37,8 @@ export interface Service extends Meta {
   readonly running: number
   /** The slots whose task has exited with 0, and is not restarted. Absent if there are none, and for a job. */
   readonly completed?: number
+  /** A rollback or a restore has counted the run of this version as complete, because it had finished before. */
+  readonly isRunSkipped?: boolean
   /** Only with a ready check: the running tasks that pass it. */
   readonly ready?: number
   /** The service has `autoscale.min: 0` and no replica. The next request or connection wakes it. */
@@ -111,22 +113,13 @@ export interface Rollout {
   readonly failedTask?: string
   /** Set for a rollback: the abandoned and the restored spec version. */
   readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
-  /**
-   * Set for a restart: the spec version whose tasks it replaces with equal ones.
-   * @since 0.10.0
-   */
+  /** Set for a restart: the spec version whose tasks it replaces with equal ones. */
   readonly restartOf?: number
-  /**
-   * The newest replaced spec version that had run healthy.
-   * @since 0.10.0
-   */
+  /** The newest replaced spec version that had run healthy. */
   readonly lastGoodVersion?: number
   /** A line for each access rule of a route that the rollback removed or changed. Absent if none, and after the next write. */
   readonly warnings?: readonly string[]
-  /**
-   * A rollback has restored a version that had already finished, and does not run it again. The newer version's output stays.
-   * @since 0.9.0
-   */
+  /** A rollback has restored a version that had already finished, and does not run it again. The newer version's output stays. */
   readonly isRunSkipped?: boolean
   /** Set if the rollout began with a canary. The phase stays `updating` until the rollout has ended. */
   readonly canary?: Canary

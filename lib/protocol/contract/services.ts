@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot'
-import { levelFor } from '../../model/capabilities.js'
 import type { ServiceRef } from '../../model/service-ref.js'
 import { requestedName } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -27,7 +26,6 @@ export interface ReplaceOptions extends WaitingCall {
    * The services from which to take over the routes and published ports that the new spec uses. The handover is atomic,
    * so no request finds a route missing, and open TCP connections stay with the old service. The call rejects with
    * ERR_SKEIN_PRECONDITION if it would also replace tasks, or if the service's last rollout is unfinished.
-   * @since 0.5.0
    */
   readonly takeFrom?: readonly ServiceRef[] | undefined
   /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */
@@ -36,19 +34,13 @@ export interface ReplaceOptions extends WaitingCall {
 
 /** The options of `services.restart`. */
 export interface RestartOptions extends WaitingCall {
-  /**
-   * Restarts the service only if it still has this `version`, and otherwise rejects with ERR_SKEIN_VERSION_CONFLICT.
-   * @since 0.10.0
-   */
+  /** Restarts the service only if it still has this `version`, and otherwise rejects with ERR_SKEIN_VERSION_CONFLICT. */
   readonly ifVersion?: Version | undefined
 }
 
 /** Chooses lines from the output of a service's tasks, or from its access log. */
 export interface ServiceLogOptions extends LogSearchOptions {
-  /**
-   * Yields one line of JSON for each request by route, instead of the tasks' output. Default false.
-   * @since 0.5.0
-   */
+  /** Yields one line of JSON for each request by route, instead of the tasks' output. Default false. */
   readonly access?: boolean | undefined
 }
 
@@ -177,16 +169,12 @@ export interface Services extends ServiceRollouts {
   /**
    * Stops the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
    * resolves once the tasks have exited.
-   * @since 0.8.0
    * @throws ERR_SKEIN_PRECONDITION if it waits, and a task's node is offline. The stop is stored all the same.
    * @example
    * await cluster.services.stop('web', { wait: true })
    */
   stop(ref: ServiceRef, o?: WaitingCall): Promise<Service>
-  /**
-   * Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs.
-   * @since 0.8.0
-   */
+  /** Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs. */
   start(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Pauses the service's traffic: every node's proxy queues new requests and connections for `forMs`. The default and maximum is
@@ -236,8 +224,7 @@ export interface Services extends ServiceRollouts {
   addresses(service: string | Service, o?: Call): Promise<readonly string[]>
   /**
    * Yields the output of the service's tasks from all nodes, also of tasks that are gone. The nodes do the searching.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION (an
-   *   option needs a higher feature level)
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_FORBIDDEN
    * @example
    * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
    */
@@ -260,7 +247,6 @@ export const serviceMethods = {
     target: { of: ({ spec }) => [requestedName(spec)] },
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   /**
    * A caller with a worker's credentials is 'restricted': the server sets `restrictedTo`, and the call succeeds only if nothing
@@ -272,7 +258,6 @@ export const serviceMethods = {
     target: { of: ({ spec }) => [spec?.name] },
     access: 'restricted',
     keyRole: 'deployer',
-    level: levelFor('ensure'),
   }),
   'services.get': defineMethod({
     params: byRef,
@@ -281,7 +266,6 @@ export const serviceMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
   }),
   'services.list': defineMethod({
     params: byFilter,
@@ -290,7 +274,6 @@ export const serviceMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
     isList: true,
   }),
   'services.replace': defineMethod({
@@ -305,7 +288,6 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   'services.scale': defineMethod({
     params: v.strictObject({ ref, replicas: v.number() }),
@@ -313,7 +295,6 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   'services.restart': defineMethod({
     params: v.strictObject({ ref, ifVersion: v.optional(count) }),
@@ -321,7 +302,6 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 2,
   }),
   /** In Compose mode, gives the service's next tasks new containers. */
   'services.discardContainers': defineMethod({
@@ -329,7 +309,6 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 9,
   }),
   'services.stop': defineMethod({
     params: byRef,
@@ -337,7 +316,6 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: levelFor('stoppedServices'),
   }),
   'services.start': defineMethod({
     params: byRef,
@@ -345,14 +323,12 @@ export const serviceMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: levelFor('stoppedServices'),
   }),
   'services.remove': defineMethod({
     params: byRef,
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   /** Wakes a service that is scaled to zero. Called by the node `ref` when a client is waiting at its proxy. `service` is an id. */
   'services.wake': defineMethod({
@@ -361,7 +337,6 @@ export const serviceMethods = {
     access: 'agents',
     keyRole: 'none',
     audit: 'refusals',
-    level: 5,
   }),
   /** A worker only learns the endpoints of networks that its own tasks are on. */
   'services.endpoints': defineMethod({
@@ -371,6 +346,5 @@ export const serviceMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'viewer',
-    level: 1,
   }),
 }

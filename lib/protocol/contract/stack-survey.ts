@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot'
-import { levelFor } from '../../model/capabilities.js'
 import type { UnnamedVolume } from '../../model/data/unnamed-volume.js'
 import type { LimitController } from '../../model/nodes/limit-controllers.js'
 import { defineMethod, returns } from './define.js'
@@ -18,14 +17,11 @@ export interface StackHostSurvey {
   readonly isCaller?: boolean
   /** Those of the requested networks that other tools have created in the engine. */
   readonly networks: readonly string[]
-  /** The cgroup controllers that the host lacks. Absent before release 0.10.0. */
+  /** The cgroup controllers that the host lacks. */
   readonly unenforced?: readonly LimitController[]
   /** Those of the requested volumes and paths that exist. */
   readonly present: readonly string[]
-  /**
-   * Set for the one node that runs a stack in Compose mode, from feature level 8: the project files that it has lacked since it
-   * got the stack.
-   */
+  /** Set for the one node that runs a stack in Compose mode: the project files that it has lacked since it got the stack. */
   readonly awaited?: readonly string[]
   /**
    * The stack's services that last ran here. `hasImageData`: the service has data in a VOLUME of its image, whose node the
@@ -48,7 +44,6 @@ export const surveyMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 7,
   }),
   /** The unnamed volumes with data that the containers of a Docker Compose project have. `unchecked` names the nodes that cannot say. */
   'stacks.unnamedVolumes': defineMethod({
@@ -60,6 +55,5 @@ export const surveyMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: levelFor('unnamedVolumes'),
   }),
 }

@@ -27,7 +27,7 @@ export interface Stacks {
    * failure or a crash the same call goes on from where the last one stopped.
    * @throws before anything is changed: ERR_SKEIN_INVALID_STACK with `detail.problems`, ERR_SKEIN_INVALID_OPTION,
    *   ERR_SKEIN_ALREADY_EXISTS (a name belongs to something outside the stack), ERR_SKEIN_NOT_FOUND (something external is
-   *   missing), ERR_SKEIN_PRECONDITION (a build failed, or the feature level is too low), ERR_SKEIN_VERSION_CONFLICT
+   *   missing), ERR_SKEIN_PRECONDITION (a build failed), ERR_SKEIN_VERSION_CONFLICT
    *   (`ifVersion`), ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TIMEOUT
    * @throws later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED,
    *   ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED, or ERR_SKEIN_OVER_QUOTA if another deploy has used up the quota meanwhile. The
@@ -52,7 +52,6 @@ export interface Stacks {
   /**
    * Looks up the stack's tags, and records their digests for a deploy with `pull: 'missing'`. Nothing restarts, and nodes download
    * an image when its task starts.
-   * @since 0.8.0
    * @example
    * for (const { service, isNew } of await cluster.stacks.pull({ file: 'compose.yaml' })) console.log(service, isNew)
    * @throws ERR_SKEIN_INVALID_STACK, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a registry did not deliver; nothing is recorded)
@@ -60,7 +59,6 @@ export interface Stacks {
   pull(source: StackSource, o?: StackPullOptions): Promise<readonly PreparedImage[]>
   /**
    * Builds the stack's images, and records them for a deploy with `build: 'missing'`. Nothing restarts.
-   * @since 0.8.0
    * @example
    * await cluster.stacks.build({ file: 'compose.yaml' }, { services: ['web'], pull: true })
    * @throws ERR_SKEIN_INVALID_STACK, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a build failed), ERR_SKEIN_TIMEOUT
@@ -69,17 +67,16 @@ export interface Stacks {
   /**
    * Waits for a release that any client has started, and reports as `deploy` does. Aborting this call does not cancel the release.
    * It needs the role `deployer`.
-   * @since 0.7.0
    * @example
    * const { converged } = await cluster.stacks.follow('shop', { release: 12 })
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the cluster's level is below 7), and the later errors of `deploy`
+   * @throws ERR_SKEIN_NOT_FOUND, and the later errors of `deploy`
    */
   follow(name: string, o?: FollowReleaseOptions): Promise<DeployResult>
   /**
    * The stack's kept releases, newest first. Each deploy or rollback that changes something is one.
    * @example
    * for (const { number, at, by, outcome } of (await cluster.stacks.history('shop')).items) console.log(number, at, by, outcome)
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the cluster's level is below 5)
+   * @throws ERR_SKEIN_NOT_FOUND
    */
   history(name: string, o?: Call): Promise<List<StackRelease>>
   /**
@@ -96,7 +93,6 @@ export interface Stacks {
   /**
    * Stops services, each after those that depend on it, and waits until their tasks have ended. Specs, data and routes stay. A
    * release in progress is cancelled.
-   * @since 0.8.0
    * @example
    * await cluster.stacks.stop('shop', { services: ['web'] })
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_PRECONDITION (the stop is stored, but a task's node is
@@ -105,7 +101,6 @@ export interface Stacks {
   stop(name: string, o?: StackServicesOptions): Promise<StackServicesResult>
   /**
    * Starts stopped services and their dependencies, and waits until they run.
-   * @since 0.8.0
    * @example
    * const { changed } = await cluster.stacks.start('shop')
    * @throws ERR_SKEIN_NOT_FOUND, and as `services.wait`
@@ -121,7 +116,6 @@ export interface Stacks {
   /**
    * Moves a stack in Compose mode to another node, with its volumes and project files, and waits until its services run there.
    * The data is copied while they run. A repeated call finds the move under way.
-   * @since 0.8.0
    * @example
    * const { from, files, warnings } = await cluster.stacks.move('shop', 'h2')
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the node has such a volume), ERR_SKEIN_PRECONDITION (the node does not
@@ -131,7 +125,6 @@ export interface Stacks {
   /**
    * Runs a command once, as `jobs.run` does, in a fresh task of a service as the files define it. The service need not be
    * deployed. Missing and stopped dependencies are started, and running ones are left alone.
-   * @since 0.8.0
    * @param command Default: the service's own.
    * @example
    * const run = await cluster.stacks.run({ file: 'compose.yaml' }, 'web', ['node', 'migrate.mjs'])
@@ -225,17 +218,13 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly prune?: boolean | undefined
   /** Only warns if a new service writes the volume of a service that the source no longer names. Default false. */
   readonly shareVolumes?: boolean | undefined
+  /** Lets the deploy undo access rules that were set outside the files. It is refused otherwise. Default false. */
+  readonly revertAccessRules?: boolean | undefined
   /** Starts the stopped services that the source names. Without it, they and their dependents may not change. Default false. */
   readonly start?: boolean | undefined
-  /**
-   * Routes the networks that this deploy and later ones create, unless they have `x-skein-routed: false`.
-   * @since 0.9.0
-   */
+  /** Routes the networks that this deploy and later ones create, unless they have `x-skein-routed: false`. */
   readonly routed?: boolean | undefined
-  /**
-   * Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`.
-   * @since 0.7.0
-   */
+  /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. */
   readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. `missing` builds only those that the stack lacks. Default true. */
   readonly build?: boolean | 'missing' | undefined
@@ -258,18 +247,18 @@ export interface PlanOptions extends LongCall<StackEvent> {
 export interface DeployOptions extends PlanOptions {
   /** With false, resolves once everything is written. A deploy that prunes still waits for the new services. Default true. */
   readonly wait?: boolean | undefined
-  /** The `version` of a plan. The deploy is refused if a service of the stack has been written since. */
+  /** The `version` of a plan. The deploy is refused if the stack's services or its history have changed since. */
   readonly ifVersion?: number | undefined
-  /** Called before the first build or write. Unless it returns true, the deploy rejects with ERR_SKEIN_ABORTED. */
+  /**
+   * Called before the first build or write. Unless it returns true, the deploy rejects with ERR_SKEIN_ABORTED. The answer holds
+   * only for this plan, as with `ifVersion`.
+   */
   readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
   /** A stopped or removed service starts with a warning, instead of waiting, if its data was deleted meanwhile. Default false. */
   readonly allowEmpty?: boolean | undefined
   /** With true, the answer of `confirm` also holds if the stack changes meanwhile, as with `skein deploy --yes`. Default false. */
   readonly acceptsAny?: boolean | undefined
-  /**
-   * A note for the history, such as the commit, of at most 500 characters. A deploy that changes nothing records no release.
-   * @since 0.10.0
-   */
+  /** A note for the history, such as the commit, of at most 500 characters. A deploy that changes nothing records no release. */
   readonly message?: string | undefined
 }
 
@@ -308,8 +297,10 @@ export interface FollowReleaseOptions extends LongCall<StackEvent> {
 
 /** Chooses the release to which a stack would return. */
 export interface RollbackPlanOptions extends LongCall<StackEvent> {
-  /** The `number` of a release. Default: the last release that succeeded before the newest. */
+  /** The `number` of a release. Default: the latest before the newest that has worked and was not rolled back. */
   readonly to?: number | undefined
+  /** Gives the routes the access rules of that release. By default they keep their current rules. */
+  readonly revertAccessRules?: boolean | undefined
   /** Starts the release's stopped services, as in a deploy. Default false. */
   readonly start?: boolean | undefined
 }
@@ -323,30 +314,15 @@ export interface StackRollbackOptions
 export interface RemoveStackOptions extends LongCall<StackEvent> {
   /** With false, does not wait for the end of the last processes. Default true. */
   readonly wait?: boolean | undefined
-  /**
-   * Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history.
-   * @since 0.8.0
-   */
+  /** Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history. */
   readonly services?: readonly string[] | undefined
-  /**
-   * Keeps the mode, the node, the images and the networks of the option `routed` for the next deploy. Default false.
-   * @since 0.8.0
-   */
+  /** Keeps the mode, the node, the images and the networks of the option `routed` for the next deploy. Default false. */
   readonly keepSettings?: boolean | undefined
-  /**
-   * Keeps those settings, and also the history, secrets and configs. Default false.
-   * @since 0.8.0
-   */
+  /** Keeps those settings, and also the history, secrets and configs. Default false. */
   readonly keepHistory?: boolean | undefined
-  /**
-   * Also deletes the stack's named volumes, or exactly the listed ones, unless another service uses them. Default false.
-   * @since 0.8.0
-   */
+  /** Also deletes the stack's named volumes, or exactly the listed ones, unless another service uses them. Default false. */
   readonly volumes?: boolean | readonly string[] | undefined
-  /**
-   * Called before anything is removed. Unless it returns true, the call rejects with ERR_SKEIN_ABORTED.
-   * @since 0.8.0
-   */
+  /** Called before anything is removed. Unless it returns true, the call rejects with ERR_SKEIN_ABORTED. */
   readonly confirm?:
     | ((doomed: { readonly services: readonly string[]; readonly volumes: readonly string[] }) => boolean | Promise<boolean>)
     | undefined
@@ -382,7 +358,7 @@ export interface StackNotes {
 export interface StackDiff extends StackNotes {
   /** The stack's name. */
   readonly stack: string
-  /** Stands for the present state of the stack's services. See `ifVersion`. */
+  /** Stands for the stack's services, its newest release and a rollback's target. See `ifVersion`. */
   readonly version: number
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
@@ -411,14 +387,11 @@ export interface StackDiff extends StackNotes {
   readonly files: readonly PlannedFiles[]
   /** The networks, secrets and configs to create, and those whose labels change. */
   readonly definitions: readonly StackChange[]
-  /**
-   * The running services whose tasks are replaced, or may be after a build.
-   * @since 0.10.0
-   */
+  /** The running services whose tasks are replaced, or may be after a build. */
   readonly restarts: readonly PlannedRestart[]
 }
 
-/** Why a deploy restarts a service. @since 0.10.0 */
+/** Why a deploy restarts a service. */
 export interface PlannedRestart {
   /** The service's name. */
   readonly service: string
@@ -456,10 +429,7 @@ export interface StackPlan extends StackDiff {
 export interface DeployResult extends StackNotes {
   /** The stack's name. */
   readonly stack: string
-  /**
-   * The number of the new release. Absent if nothing has changed.
-   * @since 0.5.0
-   */
+  /** The number of the new release. Absent if nothing has changed. */
   readonly release?: number
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number

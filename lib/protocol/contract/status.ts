@@ -43,15 +43,11 @@ export interface Status {
   }
   /** True while the peer knows no leader. The other fields may then be out of date. */
   readonly stale: boolean
-  /**
-   * Set on a manager whose disk takes no writes. It applies no changes, so clients move to another manager.
-   * @since 0.9.0
-   */
+  /** Set on a manager whose disk takes no writes. It applies no changes, so clients move to another manager. */
   readonly diskStalled?: boolean
-  /**
-   * The feature level that all managers support. Newer commands are unavailable until every manager is upgraded.
-   * @since 0.2.0
-   */
+  /** Set while writes are stored on only one disk, because one manager votes and no standby with a directory keeps up. */
+  readonly oneDisk?: boolean
+  /** The feature level that all managers support. Newer commands are unavailable until every manager is upgraded. */
   readonly level?: number
 }
 
@@ -67,7 +63,6 @@ export const statusMethods = {
     stale: 'always',
     access: 'everybody',
     keyRole: 'any',
-    level: 1,
     lane: 'status',
   }),
 }

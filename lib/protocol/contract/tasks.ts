@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot'
-import { levelFor } from '../../model/capabilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { ServiceRef } from '../../model/service-ref.js'
 import type { ContainerProcesses, EngineContainer, SignalledContainer } from '../../model/tasks/engine-container.js'
@@ -44,7 +43,7 @@ export interface Task extends Meta {
   readonly observed: TaskState
   /** The reason for the observed state. For a pending task, the reason why it cannot be placed. */
   readonly why: string
-  /** `why` for programs. The client always sets it, also with an older manager. */
+  /** `why` for programs. The client always sets it. */
   readonly reason?: TaskReason
   /** Undefined unless the task has ended with a code. */
   readonly exitCode: number | undefined
@@ -104,7 +103,7 @@ export interface TaskAddresses {
   readonly stale?: boolean
 }
 
-/** A container of a service. @since 0.9.0 */
+/** A container of a service. */
 export interface TaskContainer extends EngineContainer {
   /** The name of the node whose engine has it. */
   readonly nodeName: string
@@ -140,13 +139,11 @@ export interface Tasks {
   exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
   /**
    * Says what is at an absolute path in a running container.
-   * @since 0.8.0
    * @throws ERR_SKEIN_PRECONDITION
    */
   statPath(ref: string, path: string, o?: Pick<Call, 'signal'>): Promise<PathStat>
   /**
    * Yields a tar archive of a file or directory in a running container. The image needs no `tar`.
-   * @since 0.8.0
    * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_BAD_MESSAGE (the archive is cut), ERR_SKEIN_LINK_LOST,
    *   ERR_SKEIN_ABORTED
    * @example
@@ -156,7 +153,6 @@ export interface Tasks {
   /**
    * Unpacks an uncompressed tar archive into a directory of a running container. After a failure, some files may have been
    * written.
-   * @since 0.8.0
    * @throws as `readArchive`; ERR_SKEIN_BAD_MESSAGE also for a device, and for an entry that leads outside the directory
    */
   writeArchive(ref: string, dir: string, archive: Uint8Array | AsyncIterable<Uint8Array>, o?: Pick<Call, 'signal'>): Promise<void>
@@ -171,21 +167,18 @@ export interface Tasks {
   addresses(node: string, tasks: readonly string[], o?: Call): Promise<TaskAddresses>
   /**
    * Asks the nodes for a service's Docker containers, including the stopped ones that Compose mode keeps. Nodes that are down are left out.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (an engine does not respond, or its node needs an upgrade)
-   * @since 0.9.0
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (an engine does not respond)
    */
   containers(service: string, o?: Call): Promise<List<TaskContainer>>
   /**
    * Lists the processes in a service's running containers, as `docker top` does.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no containers, an engine does not respond, or its node needs an upgrade)
-   * @since 0.10.0
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no containers, or an engine does not respond)
    */
   processes(service: string, o?: Call): Promise<List<ContainerProcesses>>
   /**
    * Sends a signal, such as `SIGHUP`, to the main process of each running container of a service, and lists those containers. If
    * one exits, the restart policy applies. After a failure, some containers may have got the signal.
    * @throws as `processes`, and ERR_SKEIN_INVALID_OPTION for an unknown signal
-   * @since 0.10.0
    */
   signal(service: string, signal: string | number, o?: Call): Promise<List<SignalledContainer>>
   /** Yields the output of one task. */
@@ -198,9 +191,9 @@ export interface TaskPage extends List<Task> {
   readonly next?: string
   /** The manager's wall clock, for comparison with the timestamps of tasks. Absent without paging. */
   readonly atMs?: number
-  /** The time up to which each node of these tasks has reported their failures. Absent before release 0.7.0. */
+  /** The time up to which each node of these tasks has reported their failures. */
   readonly reportedUntilMs?: readonly (readonly [node: string, atMs: number])[]
-  /** The tasks that their nodes cannot observe, or recently could not. Absent if there are none, and below level 8. */
+  /** The tasks that their nodes cannot observe, or recently could not. Absent if there are none. */
   readonly gaps?: readonly (readonly [task: string, gap: ObservationGap])[]
 }
 
@@ -208,7 +201,7 @@ export interface TaskPage extends List<Task> {
 export const taskMethods = {
   /**
    * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each response's `next`. Pages include the
-   * tasks of removed services that are still stopping. Release 0.1.0 has no paging, and refuses `after`.
+   * tasks of removed services that are still stopping.
    */
   'tasks.list': defineMethod({
     params: v.strictObject({ service: v.optional(ref), node: v.optional(ref), after: v.optional(v.string()) }),
@@ -217,7 +210,6 @@ export const taskMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
     isList: true,
   }),
   'tasks.get': defineMethod({
@@ -227,7 +219,6 @@ export const taskMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
   }),
   'tasks.why': defineMethod({
     params: byRef,
@@ -236,7 +227,6 @@ export const taskMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
   }),
   'tasks.addresses': defineMethod({
     params: v.strictObject({ node: ref, tasks: v.pipe(v.array(ref), v.maxLength(10_000, 'expected at most 10,000 tasks')) }),
@@ -245,7 +235,6 @@ export const taskMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 5,
   }),
   'tasks.containers': defineMethod({
     params: byRef,
@@ -253,7 +242,6 @@ export const taskMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 9,
   }),
   /** Command lines may hold secrets, so this needs the rights of `tasks.exec`. */
   'tasks.processes': defineMethod({
@@ -262,7 +250,6 @@ export const taskMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: levelFor('containerSignals'),
   }),
   /** Needs the rights of `services.restart`. */
   'tasks.signal': defineMethod({
@@ -273,7 +260,6 @@ export const taskMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: 'always',
-    level: levelFor('containerSignals'),
   }),
   /** Carries every kind of request to a running task: exec, its input, attach, stats and file copies. */
   'tasks.exec': defineMethod({
@@ -284,7 +270,6 @@ export const taskMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: { choose: ({ request }) => (['input', 'stats'].includes(request.type) ? 'refusals' : 'always') },
-    level: 3,
   }),
   'tasks.stats': defineMethod({
     params: byRef,
@@ -293,6 +278,5 @@ export const taskMethods = {
     servedBy: 'leader',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 3,
   }),
 }

@@ -21,10 +21,7 @@ export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
 /** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
 export interface KeyObject extends Meta {
-  /**
-   * The key's value.
-   * @since 0.2.0
-   */
+  /** The key's value. */
   readonly value?: Uint8Array
 }
 
@@ -103,9 +100,9 @@ export interface Progress {
   readonly reason?: string
   /** Names a task that has crashed or cannot start, and the cause. The wait continues while the task is retried. */
   readonly startFailure?: string
-  /** With `startFailure`, the last output of the first task that has crashed. @since 0.9.0 */
+  /** With `startFailure`, the last output of the first task that has crashed. */
   readonly crashOutput?: readonly string[]
-  /** `startFailure` says more than the slots do, such as a working directory, or what to do. @since 0.10.0 */
+  /** `startFailure` says more than the slots do, such as a working directory, or what to do. */
   readonly hasAdvice?: true
   /** The state of each slot, with its node and the reason for the state. */
   readonly slots: readonly {
@@ -140,10 +137,7 @@ export interface TaskRest {
   readonly state: TaskState
   /** True if a drain has not told the task to stop, because it awaits its replacement or is a migration. */
   readonly isKept?: boolean
-  /**
-   * Why its node cannot stop it, such as an engine that does not respond.
-   * @since 0.9.0
-   */
+  /** Why its node cannot stop it, such as an engine that does not respond. */
   readonly obstacle?: string
 }
 
@@ -165,7 +159,6 @@ export type Goal =
       readonly awaitsProof?: boolean | undefined
       /**
        * As in a stack deploy: a stop or a later deploy counts as success once the version has worked, and for a `bystander` at once.
-       * @since 0.10.0
        */
       readonly inRelease?: 'awaited' | 'bystander' | undefined
     }
@@ -182,11 +175,6 @@ export interface FollowOptions extends WarningOptions {
   readonly signal?: AbortSignal | undefined
   /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
   readonly deadlineMs?: number | undefined
-  /**
-   * The same as `deadlineMs`. It takes precedence if both are set.
-   * @deprecated Use `deadlineMs`.
-   */
-  readonly timeoutMs?: number | undefined
   /**
    * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
    * `update.monitorMs`; without one, 5,000 or a third of the timeout, whichever is less. The shorter time
@@ -231,7 +219,6 @@ export const watchMethods = {
     servedBy: 'manager',
     access: 'everybody',
     keyRole: 'any',
-    level: 1,
     cursor: versionCursor,
   }),
 }

@@ -3,9 +3,10 @@
  * authenticate each other before the cluster exists. This root cross-signs the cluster's first root and issues nothing
  * afterwards.
  */
-import { createPrivateKey, hkdfSync } from 'node:crypto'
+import { createECDH, createPrivateKey, hkdfSync } from 'node:crypto'
+import { p256 } from '@noble/curves/nist.js'
+import { bytesToNumberBE, numberToBytesBE } from '@noble/curves/utils.js'
 import { type Issuer, issueRootCertificate, rootValidity, serialBytes } from './certificate.js'
-import { p256Order, publicPointOf, signDeterministically, toBigInt, toBytes } from './deterministic-ecdsa.js'
 import { keyPairOf } from './keys.js'
 
 export interface FoundingRoot {
@@ -24,13 +25,15 @@ export const foundingSeedBytes = 32
 /** Pure: the same seed gives the same root, byte by byte. */
 export function foundingRoot(seed: Uint8Array): FoundingRoot {
   const cluster = letters(derive(seed, 'cluster', 32), 12)
-  const scalar = (toBigInt(derive(seed, 'root key', 48)) % (p256Order - 1n)) + 1n
-  const point = publicPointOf(scalar)
+  const scalar = numberToBytesBE((bytesToNumberBE(derive(seed, 'root key', 48)) % (p256.Point.Fn.ORDER - 1n)) + 1n, 32)
+  const curve = createECDH('prime256v1')
+  curve.setPrivateKey(scalar)
+  const point = curve.getPublicKey()
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url')
   const jwk = {
     kty: 'EC',
     crv: 'P-256',
-    d: base64(toBytes(scalar)),
+    d: base64(scalar),
     x: base64(point.subarray(1, 33)),
     y: base64(point.subarray(33)),
   }
@@ -45,11 +48,22 @@ export function foundingRoot(seed: Uint8Array): FoundingRoot {
   return { cluster, issuer, certificate, secret: letters(derive(seed, 'manager token', 32), 26) }
 }
 
+/**
+ * ECDSA with the nonce of RFC 6979, so the same key and message give the same 64 bytes on every host. Node's own signatures are
+ * random.
+ */
+export function signDeterministically(privateKey: Uint8Array, message: Uint8Array): Uint8Array {
+  // The default table takes 70 ms to build, and a process signs only a few times.
+  p256.Point.BASE.precompute(1)
+  // `lowS` would change half of all signatures, and with them the root that an existing token stands for.
+  return p256.sign(message, privateKey, { lowS: false })
+}
+
 function derive(seed: Uint8Array, purpose: string, length: number): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', seed, 'skein founding 1', purpose, length))
 }
 
 /** The number's last `count` digits in base 36. The bias is at most 2^-90. */
 function letters(bytes: Uint8Array, count: number): string {
-  return toBigInt(bytes).toString(36).padStart(count, '0').slice(-count)
+  return bytesToNumberBE(bytes).toString(36).padStart(count, '0').slice(-count)
 }

@@ -1,10 +1,11 @@
-import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHash, timingSafeEqual } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 import type { Random } from '../../base/random.js'
 import { digestOf } from './certificate.js'
-import { foundingRoot, foundingSeedBytes } from './founding-root.js'
+import { foundingRoot } from './founding-root.js'
 import type { TokenRole } from './identity.js'
+import { makeExpiringSeed } from './token-expiry.js'
 import type { Trust } from './trust.js'
 
 /**
@@ -49,9 +50,9 @@ export function makeSecret(random: Random): string {
 }
 
 /**
- * Creates a bootstrap token: `SKN-F1-<seed><checksum>`. Its holder may bootstrap the cluster, and may join as a manager until the
- * manager token is rotated. Omit `seed` to get a random token.
- * @param seed 32 secret, random bytes. Whoever can guess them can join as a manager.
+ * Creates a bootstrap token: `SKN-F1-<seed><checksum>`. Its holder may join as a manager until the manager token is rotated. Without
+ * `seed`, the token is random, and may also bootstrap the cluster during its first day.
+ * @param seed 32 secret, random bytes, for a token that may bootstrap for ever. Whoever can guess them can join as a manager.
  * @throws Never, if `seed` is omitted.
  * @example
  * import { makeFoundingToken } from 'skein'
@@ -59,7 +60,7 @@ export function makeSecret(random: Random): string {
  * // Make it once, and give the same string to all three processes as `join`, with `expect: 3`.
  * console.log(`skein://${makeFoundingToken()}@10.0.0.1:7470,10.0.0.2:7470,10.0.0.3:7470`)
  */
-export function makeFoundingToken(seed: Uint8Array = randomBytes(foundingSeedBytes)): string {
+export function makeFoundingToken(seed: Uint8Array = makeExpiringSeed(Date.now())): string {
   const body = `SKN-F1-${base36(seed)}`
   return body + checksumOf(body)
 }

@@ -15,6 +15,7 @@ import { StoreDraft } from './draft.js'
 import { recordEvents } from './record-events.js'
 import { addToAudit } from './resources/audit/ops.js'
 import { withRequest } from './resources/counters/rows.js'
+import { recordMarks } from './resources/release/marks.js'
 import { requestsRetained } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
 import type { RecordChange } from './watch/changes.js'
@@ -48,6 +49,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
 export function tryApplyOps(draft: StoreDraft, ops: readonly Op[]): CommandOutcome {
   try {
     for (const op of ops) operationOf(op).apply(draft, op)
+    recordMarks(draft, ops)
     const { version, result } = draft
     return result === undefined ? { ok: true, version } : { ok: true, version, result }
   } catch (error) {

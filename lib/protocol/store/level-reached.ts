@@ -1,6 +1,6 @@
 /**
- * Keeps operations out of the Raft log until every manager can apply them. Each operation declares the feature level that it
- * needs.
+ * Keeps operations out of the Raft log until every manager can apply them. An operation that the last release lacks
+ * declares the feature level that it needs.
  */
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
@@ -68,7 +68,7 @@ export function levelRejection(
 /** The level that an operation needs. A feature that writes nothing to the log passes a `LevelRequirement` instead. */
 function needOf(op: Op | LevelRequirement): LevelRequirement {
   if (!('op' in op)) return op
-  const { level, needs } = operationOf(op)
+  const { level = 1, needs } = operationOf(op)
   const need = needs?.(op)
   return need !== undefined && need.level >= level ? need : { what: op.op, level }
 }

@@ -19,10 +19,10 @@ export interface LevelRequirement {
 
 export interface OperationTraits {
   /**
-   * The first feature level at which every manager knows the operation. For a new operation, use the current value of
-   * `releaseLevel`.
+   * The first feature level at which every manager knows the operation. A new operation must have one: add a capability, and write
+   * `levelFor('name')`. Delete it once that level is the minimum.
    */
-  readonly level: number
+  readonly level?: number
   /** The operation is frequent and makes no event, so its commands do not name the requester. */
   readonly isAnonymous?: true
   /** `apply` reads `draft.wallMs`, so the command carries the leader's wall clock. */

@@ -71,6 +71,8 @@ function stepPeer(raft: Server, peer: Progress, m: Message): void {
     case 'MsgUnreachable':
       // The pipelined appends were probably lost.
       if (peer.state === 'StateReplicate') peer.becomeProbe()
+      // A sole voter may have waited for this learner.
+      advanceCommit(raft)
       return
     case 'MsgTransferLeader':
       startTransfer(raft, peer)
@@ -108,16 +110,19 @@ function handleAcceptedAppend(raft: Server, peer: Progress, m: Message): void {
     peer.becomeReplicate()
   }
   const isSelf = peer.id === raft.id
-  if (maybeCommit(raft)) {
-    releasePostponedReads(raft)
-    broadcastAppend(raft)
-  } else if (!isSelf && peer.canBumpCommit(log.committed)) {
-    sendAppend(raft, peer)
-  }
+  if (!advanceCommit(raft) && !isSelf && peer.canBumpCommit(log.committed)) sendAppend(raft, peer)
   if (isSelf) return
   // The window may have opened by several messages.
   while (sendEntries(raft, peer));
   continueTransfer(raft, peer)
+}
+
+/** Commits what may be committed, and tells the followers. Returns false if there was nothing. */
+export function advanceCommit(raft: Server): boolean {
+  if (!maybeCommit(raft)) return false
+  releasePostponedReads(raft)
+  broadcastAppend(raft)
+  return true
 }
 
 /** Appends proposals to the log and replicates them immediately. Returns the reason if they are dropped. */

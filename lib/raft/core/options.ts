@@ -75,6 +75,8 @@ export interface RaftOptions {
    * 3. etcd counts a late pre-vote for the present term as one for the next. That can depose a healthy leader.
    */
   readonly electionsAsInEtcd?: boolean | undefined
+  /** A sole voter commits an entry once a learner that keeps up has stored it too. Default false. @internal */
+  readonly waitsForStandby?: boolean | undefined
   /** Uniform in [0, 1): spreads election timeouts. Default: a generator seeded with the id. */
   readonly random?: Random | undefined
 }
@@ -112,6 +114,7 @@ export function resolveRaftOptions(options: RaftOptions): ResolvedRaftOptions {
     disableConfChangeValidation: options.disableConfChangeValidation ?? false,
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
     electionsAsInEtcd: options.electionsAsInEtcd ?? false,
+    waitsForStandby: options.waitsForStandby ?? false,
     random: options.random ?? seededRandom(options.id),
   }
   warnOfUnknownOptions('RawNode', options, Object.keys(resolved) as (keyof RaftOptions)[], {
@@ -153,6 +156,7 @@ const flags = [
   'disableConfChangeValidation',
   'stepDownOnRemoval',
   'electionsAsInEtcd',
+  'waitsForStandby',
 ] as const
 
 function checkInteger(options: ResolvedRaftOptions, name: keyof RaftOptions, from: number, to: number): void {

@@ -10,7 +10,7 @@ import { hup, isTransferVote } from './campaign.js'
 import { stepCandidate } from './candidate.js'
 import { entriesSizeBytes, payloadSizeBytes } from './entries.js'
 import { stepFollower } from './follower.js'
-import { appendAsLeader, leaveJointIfDue, stepLeader } from './leader.js'
+import { advanceCommit, appendAsLeader, leaveJointIfDue, stepLeader } from './leader.js'
 import { Lease } from './lease.js'
 import { RaftLog } from './log.js'
 import { Tracker } from './membership.js'
@@ -18,6 +18,7 @@ import { type Message, type MessageFields, type MessageType, makeMessage } from 
 import type { ResolvedRaftOptions } from './options.js'
 import { ReadQueue } from './read-queue.js'
 import type { Server } from './server.js'
+import { StandbyWait } from './standby-wait.js'
 import { type HardState, NONE, type RaftId, type RaftState, type ReadState, type SoftState } from './state.js'
 import { abortTransfer } from './transfer.js'
 
@@ -63,6 +64,8 @@ export class Raft implements Server {
   reads = new ReadQueue()
   /** Leader: tracks how long no other peer can be elected. */
   lease = new Lease()
+  /** Leader: delays a sole voter's commits. @internal */
+  standbyWait = new StandbyWait()
   /** Index of the last snapshot restored; configuration changes up to it are part of it. */
   restoredIndex = 0
 
@@ -127,6 +130,7 @@ export class Raft implements Server {
   }
 
   #tickLeader(ticks: number): void {
+    if (this.standbyWait.tick(this, ticks)) advanceCommit(this)
     this.heartbeatElapsed += ticks
     if (this.electionElapsed >= this.options.electionTick) {
       this.electionElapsed = 0
@@ -342,6 +346,7 @@ export class Raft implements Server {
     this.uncommittedBytes = 0
     this.reads = new ReadQueue()
     this.lease = new Lease()
+    this.standbyWait = new StandbyWait()
   }
 
   /** Whether this peer may campaign: it is a voter and has no snapshot waiting to be installed. */

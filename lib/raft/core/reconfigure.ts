@@ -38,5 +38,5 @@ export function adoptConf(raft: Server, next: ConfState): ConfState {
 
 /** Leader: commits what a quorum of the present configuration has on disk. */
 export function maybeCommit(raft: Server): boolean {
-  return raft.log.maybeCommit(raft.tracker.committedIndex(), raft.term)
+  return raft.log.maybeCommit(raft.standbyWait.limit(raft, raft.tracker.committedIndex()), raft.term)
 }

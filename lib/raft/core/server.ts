@@ -4,6 +4,7 @@ import type { Tracker } from './membership.js'
 import type { Message, MessageFields, MessageType } from './messages.js'
 import type { ResolvedRaftOptions } from './options.js'
 import type { ReadQueue } from './read-queue.js'
+import type { StandbyWait } from './standby-wait.js'
 import type { RaftId, RaftState, ReadState } from './state.js'
 
 /**
@@ -37,6 +38,8 @@ export interface Server {
   readonly reads: ReadQueue
   /** Tracks for how long no other peer can be elected. */
   readonly lease: Lease
+  /** Delays a sole voter's commits. @internal */
+  readonly standbyWait: StandbyWait
 
   // --- queries. `isBound`: a promise not to vote or campaign is in force. `promotable`: this peer may campaign.
   readonly isBound: boolean

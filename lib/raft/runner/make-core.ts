@@ -26,6 +26,7 @@ export function makeCore(options: ResolvedRunnerOptions, storage: MemoryStorage)
     preVote: true,
     stepDownOnRemoval: true,
     disableProposalForwarding: true,
+    waitsForStandby: options.waitsForStandby,
     random: options.random,
   })
 }

@@ -46,6 +46,8 @@ export interface RaftRunnerOptions {
   readonly electionTicks?: number | undefined
   /** An idle group wakes less often: see IdlePace. Not for use with `leaseReads`. Default false. @internal */
   readonly restsWhenIdle?: boolean | undefined
+  /** A sole voter keeps each write on two disks: see StandbyWait. Default false. @internal */
+  readonly waitsForStandby?: boolean | undefined
   /**
    * Maximum entries applied between snapshots. Default 10,000. Each interval is drawn from 75% to 100% of this value, so that
    * peers do not snapshot at the same entry. A state over 1 MiB waits until the log has grown by an eighth of the state's size or
@@ -109,6 +111,7 @@ export function resolveRunnerOptions(
     tickMs: 100,
     electionTicks: 10,
     restsWhenIdle: false,
+    waitsForStandby: false,
     deduplicates: false,
     marksNewMembers: false,
     onSnapshotFailed: (reason: string, to?: RaftId) => {
@@ -130,7 +133,7 @@ export function resolveRunnerOptions(
     files: options.dir === undefined ? new MemoryFiles() : nodeFiles,
     bootstrap: undefined,
   }
-  const internal = ['entriesOf', 'restsWhenIdle', 'deduplicates', 'marksNewMembers']
+  const internal = ['entriesOf', 'restsWhenIdle', 'waitsForStandby', 'deduplicates', 'marksNewMembers']
   const known = ['id', 'clusterId', 'dir', 'stateMachine', 'transport', 'clock', 'random', ...own, ...Object.keys(defaults)]
   warnOfUnknownOptions(call, options, known.filter((name) => !internal.includes(name)) as (keyof RaftRunnerOptions)[], {
     ignored: internal,
@@ -150,7 +153,7 @@ export function resolveRunnerOptions(
   checkInteger(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
   checkInteger(resolved, 'maxPendingReads', 1, 1e7)
   checkInteger(resolved, 'segmentBytes', 1, 2 ** 40)
-  for (const flag of ['leaseReads', 'restsWhenIdle', 'deduplicates', 'marksNewMembers'] as const)
+  for (const flag of ['leaseReads', 'restsWhenIdle', 'waitsForStandby', 'deduplicates', 'marksNewMembers'] as const)
     if (typeof resolved[flag] !== 'boolean') throw unexpectedOption(flag, resolved[flag], 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
     throw unexpectedOption('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')

@@ -319,7 +319,7 @@ export class TaskRunner {
     try {
       const { task, node } = this.#options
       const driver = this.#options.driver(task.spec.driver)
-      // Check that the driver can do what the task needs. Below feature level 5, the leader places tasks without knowing that.
+      // Check that the driver can do what the task needs. The leader may have placed it under another driver or release.
       const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
       if (unmet !== undefined) return refused(unmet)
       const genericIds = task.spec.reserve.generic && (await this.#options.generic.claim(task, signal))

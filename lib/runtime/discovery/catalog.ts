@@ -18,8 +18,7 @@ export class Catalog {
   #byName: Map<string, CatalogService> | undefined
 
   apply(input: CatalogUpdate): void {
-    // Undo the encoding for older skein versions: stand-in entries are meant only for them, and `tenant` and `guarded` carry
-    // fields that they must not use.
+    // A leader of 0.10.0 adds stand-in entries, and moves some fields into `tenant` and `guarded`.
     const services = input.services
       .filter(({ isStandIn }) => !isStandIn)
       .map((each) => (each.tenant || each.guarded ? { ...each, ...each.tenant, ...each.guarded } : each))

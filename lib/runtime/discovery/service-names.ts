@@ -4,6 +4,9 @@ import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Protocol } from '../../model/traffic/port.js'
 import { type PortRef, portRefOf } from './port-ref.js'
 
+/** It names no number, because the tasks of an earlier version may have another `PORT`. */
+const envPortRef: PortRef = { protocol: 'tcp', isOnly: true }
+
 /** `web` for the service `shop_web` of the stack `shop`. */
 export function shortNameOf({ name, stack }: CatalogService): string {
   return stack === undefined ? name : name.slice(stack.length + 1)
@@ -40,7 +43,8 @@ export function namesOn(network: string, services: readonly CatalogService[]): R
  * The port that a client means by `web:NUMBER`. The number is the task's own port, declared or not. A port whose number the node
  * chooses goes by its published number, and the port in `PORT` also by 80.
  */
-export function portByNumber({ ports }: CatalogService, protocol: Protocol, number: number): PortRef {
+export function portByNumber({ ports, envPort }: CatalogService, protocol: Protocol, number: number): PortRef {
+  if (envPort !== undefined && protocol === 'tcp' && (number === envPort || number === 80)) return envPortRef
   const declared = ports.filter((port) => port.protocol === protocol)
   if (declared.some(({ target }) => target === number)) return { protocol, target: number }
   const chosen = declared.filter(({ target }) => target === undefined)
@@ -49,7 +53,8 @@ export function portByNumber({ ports }: CatalogService, protocol: Protocol, numb
 }
 
 /** The TCP port of that name. Without a name: the unnamed port, or else the first. */
-export function portByName({ ports }: CatalogService, name: string | undefined): PortRef | undefined {
+export function portByName({ ports, envPort }: CatalogService, name: string | undefined): PortRef | undefined {
+  if (envPort !== undefined && name === undefined) return envPortRef
   const declared = ports.filter(({ protocol }) => protocol === 'tcp')
   const port = name === undefined ? mainOf(declared) : declared.find((each) => each.name === name)
   return port && portRefOf(port, ports)

@@ -16,7 +16,6 @@ export interface DataPlace {
   readonly source: string
   /** For a snapshot, the index of the copied volume or path within it. Absent for live data. */
   readonly part?: number
-  // Nodes below feature level 7 apply it only to a volume.
   /** Only this folder of the volume or path is meant. */
   readonly folder?: string
   /** The image volumes that are mounted inside this volume or path, and are copied with it. */
@@ -104,21 +103,14 @@ export interface DataCalls {
    * unless a `folder` of it is named.
    */
   lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
-  // Nodes below feature level 6 do not report the paths.
   /** Gets the image of a task that is about to come. With `withVolumes`, the node responds with its VOLUME paths. */
   fetchImage: [
     { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
     readonly string[] | null,
   ]
-  /**
-   * Measures the volumes and paths by walking all their files.
-   * @since 0.6.0
-   */
+  /** Measures the volumes and paths by walking all their files. */
   surveyData: [Pick<Work, 'places'>, DataSurvey]
-  /**
-   * Verifies a whole snapshot against its checksum. The result describes the mismatch, or is null.
-   * @since 0.6.0
-   */
+  /** Verifies a whole snapshot against its checksum. The result describes the mismatch, or is null. */
   checkCopy: [Pick<Work, 'places'>, string | null]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
@@ -129,10 +121,7 @@ export interface DataCalls {
   ]
   /** Waits up to a second for the end of the pass. */
   readPass: [{ readonly id: string; readonly pass: number }, PassReport]
-  /**
-   * Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional.
-   * @since 0.7.0
-   */
+  /** Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional. */
   readPause: [{ readonly id: string }, number]
   /** Creates an offer for uploading data. Reading it lists the files that are there, and writing to it applies the changes. */
   offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]

@@ -1,5 +1,5 @@
 /**
- * The calls with which the leader manages a node's slot volumes, from feature level 8. A slot volume holds an image's VOLUME, or
+ * The calls with which the leader manages a node's slot volumes. A slot volume holds an image's VOLUME, or
  * an anonymous volume, for one replica such as `web.2`. A retired one is no longer given to tasks, but is not yet deleted.
  */
 

@@ -35,10 +35,7 @@ export interface EngineVolume {
   readonly isOnNodeDisk: boolean
   /** A task of this cluster created the volume. */
   readonly isOurs: boolean
-  /**
-   * Equal for peers that share an engine.
-   * @since 0.5.0
-   */
+  /** Equal for peers that share an engine. */
   readonly identity?: string
 }
 
@@ -54,10 +51,7 @@ export interface DataInspection {
   readonly isOurs: boolean
   /** The names of the running containers of other tools that mount it writable. */
   readonly writers: readonly string[]
-  /**
-   * The services of Compose or Swarm to which those containers belong, as `PROJECT_SERVICE`.
-   * @since 0.8.0
-   */
+  /** The services of Compose or Swarm to which those containers belong, as `PROJECT_SERVICE`. */
   readonly writingServices?: readonly string[]
 }
 
@@ -69,10 +63,7 @@ export interface SlotVolume {
   readonly service: string
   /** The slot's number. 0 for a global service. */
   readonly slot: number
-  /**
-   * The image's VOLUME.
-   * @since 0.6.0
-   */
+  /** The image's VOLUME. */
   readonly path?: string
 }
 
@@ -167,13 +158,13 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
       readonly obstacle?: string
     },
   ]
-  /** Lists this node's containers of the service with this id. @since 0.9.0 */
+  /** Lists this node's containers of the service with this id. */
   listContainers: [{ readonly service: string }, readonly EngineContainer[]]
-  /** Sends a signal to this node's running containers of the service with this id. @since 0.10.0 */
+  /** Sends a signal to this node's running containers of the service with this id. */
   signalContainers: [{ readonly service: string; readonly signal: string }, readonly SignalledContainer[]]
-  /** Lists the processes in this node's running containers of the service with this id. @since 0.10.0 */
+  /** Lists the processes in this node's running containers of the service with this id. */
   listProcesses: [{ readonly service: string }, readonly ContainerProcesses[]]
-  /** Lists the unnamed volumes of a Docker Compose project's containers, running or not. @since 0.10.0 */
+  /** Lists the unnamed volumes of a Docker Compose project's containers, running or not. */
   listUnnamedVolumes: [{ readonly project: string }, readonly UnnamedVolume[]]
   /** Lists the engine's volumes. */
   listVolumes: [Record<never, never>, readonly EngineVolume[]]

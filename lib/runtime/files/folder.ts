@@ -8,8 +8,9 @@ import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { relative } from '../../base/paths.js'
-import { decodeText } from '../../base/text/decode-text.js'
+import { decodeCommented } from '../../base/text/decode-text.js'
 import { type FilesLimit, filesLimits } from '../../model/data/files.js'
+import { invalidSpecError } from '../../model/validate.js'
 import { IgnoreRules } from './ignore-rules.js'
 import { withoutPeerFiles } from './peer-files.js'
 import { ArchiveRules, parentOf, rootName, type SentType, safeMode, senderPath } from './sent-archive.js'
@@ -150,9 +151,10 @@ class EntryList {
 
 /** As in `.gitignore`, a pattern without a slash in it matches at any depth. */
 function rulesOf(file: Uint8Array = new Uint8Array()): IgnoreRules {
-  const lines = ['.git', '.skein', ...decodeText(file).text.split('\n')].map((line) =>
-    line.trim().replace(/^(!?)([^#!/][^/]*\/?)$/, '$1**/$2'),
-  )
+  const text = decodeCommented(file)
+  if (typeof text !== 'string') throw invalidSpecError(ignoreFile, text.why, undefined)
+  const patterns = text.split('\n').map((line) => line.trim())
+  const lines = ['.git', '.skein', ...patterns].map((line) => line.replace(/^(!?)([^#!/][^/]*\/?)$/, '$1**/$2'))
   return new IgnoreRules(lines.join('\n'), ignoreFile)
 }
 

@@ -44,6 +44,7 @@ export class TunnelTickets {
   /** Asks another node for a ticket. @throws {SkeinError} as `LinkPool.dial` and `Link.call` */
   async fetch(node: string, address: string): Promise<TunnelTicket> {
     const { pool, trustedNetwork } = this.#deps
+    pool.rejectForeign(address)
     const existing = pool.link(node)
     const link = existing ?? (await pool.dial(address, { deadlineMs, purpose: 'bulk' }))
     const unusable = (reason: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} ${reason}`, { address })

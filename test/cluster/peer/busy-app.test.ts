@@ -39,7 +39,7 @@ await t.test('every lock of a burst is granted, and other calls still succeed', 
 await t.test(
   'without a quorum, reads are marked stale or rejected, and the writer of an ephemeral key is notified',
   async (t) => {
-    const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager') })
+    const second = await startPeer(t, { name: 'b', dir: freshDir(t), managers: 2, join: await leader.invite('manager') })
     await eventually('two voters', async () => leader.status().quorum.voters === 2)
     await leader.secrets.create({ name: 'password', data: 'right' })
     await leader.services.create({ name: 'web', task: { command: ['true'] }, mode: { replicas: 0 } })

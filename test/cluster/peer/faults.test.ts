@@ -42,7 +42,7 @@ t.test(
     await peer.services.create(spec('crash', ['sh', '-c', 'exit 3'], { restart }))
     const states: string[] = []
     const follow = async (): Promise<void> => {
-      for await (const { slots } of peer.services.converge('crash', { timeoutMs: 30_000 }))
+      for await (const { slots } of peer.services.converge('crash', { deadlineMs: 30_000 }))
         states.push(slots.map(({ state }) => state).join())
     }
     await t.rejects(follow(), { code: 'ERR_SKEIN_TASKS_EXHAUSTED', message: /crash: gave up on crash\.1.*exit/ })

@@ -47,13 +47,12 @@ t.test('a stopping leader notifies its app before another leader is elected', as
   const seen: string[] = []
   first.on('leader', ({ leader }) => void seen.push(`first: ${leader ?? 'nobody'}, ${first.leading}`))
   second.on('leader', ({ leader }) => void (leader === second.id && seen.push('second leads')))
-  await eventually('both vote', async () => first.status().quorum.voters === 2)
   await first.stop()
   await eventually('the second leads', async () => second.leading)
   // The first peer resigns while it is still running, so it may also receive an event about its successor.
   t.strictSame(
     seen.filter((line) => line !== `first: ${second.id}, false`),
-    ['first: nobody, false', 'second leads'],
+    [`first: ${first.id}, true`, 'first: nobody, false', 'second leads'],
   )
 })
 

@@ -27,7 +27,7 @@ t.test('a lone manager comes back and writes without an election timeout', { tim
 
 t.test('a manager left alone by the others restarts without an election timeout', { timeout: 60_000 }, async (t) => {
   const dir = freshDir(t)
-  const first = await createPeer({ dir })
+  const first = await createPeer({ dir, managers: 2 })
   const second = await startPeer(t, { dir: freshDir(t), join: await first.invite('manager') })
   await eventually('both vote', async () => first.status().quorum.voters === 2)
   await first.nodes.demote(second.id)

@@ -130,7 +130,7 @@ t.test('a leader that stops gracefully hands over, and the cluster keeps accepti
 })
 
 t.test('without a quorum, reads are marked stale and writes fail with ERR_SKEIN_NO_QUORUM', { timeout: 180_000 }, async (t) => {
-  const first = await startPeer(t, { name: 'm1', dir: freshDir(t) })
+  const first = await startPeer(t, { name: 'm1', dir: freshDir(t), managers: 3 })
   const join = await first.invite('manager')
   const [second, third] = await Promise.all(
     ['m2', 'm3'].map((name) => startPeer(t, { name, join, dir: freshDir(t) })) as [Promise<Peer>, Promise<Peer>],

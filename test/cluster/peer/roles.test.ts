@@ -12,7 +12,12 @@ import { connect, isSkeinError, type Peer } from '../../../lib/index.js'
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/peer.js'
 import { Credentials, formatJoinString, KeyStore, parseJoinString } from '../../../lib/protocol/security/index.js'
-import { createPeer, eventually, freshDir, startPeer, type Teardown } from '../support.js'
+import * as support from '../support.js'
+import { eventually, freshDir, type Teardown } from '../support.js'
+
+/** As on servers, the operator chooses the voters by promoting and demoting. */
+const createPeer: typeof support.createPeer = (options) => support.createPeer({ managers: 'all', ...options })
+const startPeer: typeof support.startPeer = (t, options) => support.startPeer(t, { managers: 'all', ...options })
 
 /** Three managers, with a directory each. */
 async function startManagers(t: Teardown): Promise<{ readonly peers: Peer[]; readonly dirs: string[] }> {
@@ -242,7 +247,7 @@ class CountingClock implements Clock {
 t.test('a manager stopped in the middle of its demotion leaves no timer behind', async (t) => {
   const m1 = await startPeer(t, { name: 'm1' })
   const clock = new CountingClock()
-  const m2 = await createPeerOver({ clock }, { name: 'm2', join: await m1.invite('manager') })
+  const m2 = await createPeerOver({ clock }, { name: 'm2', managers: 'all', join: await m1.invite('manager') })
   t.teardown(() => m2.stop())
   await waitForRaftRoles(m1, 'm1,m2', ['leader', 'voter'])
   t.ok(clock.pending > 0)

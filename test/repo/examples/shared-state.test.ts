@@ -13,7 +13,7 @@ async function startThree(t: Teardown, ...args: string[]) {
   const listens = ports.slice(3).map((port) => `127.0.0.1:${port}`)
   const join = `skein://${makeFoundingToken()}@${listens.join()}`
   const start = async (at: number) => {
-    const env = { FIRST_DEPLOY: '1', SKEIN_JOIN: join, SKEIN_LISTEN: listens[at], PORT: String(ports[at]) }
+    const env = { SKEIN_JOIN: join, SKEIN_LISTEN: listens[at], PORT: String(ports[at]) }
     const child = spawn(process.execPath, args, { cwd: root, env, stdio: ['ignore', 'pipe', 'inherit'] })
     const exited = once(child, 'exit')
     const end = async (signal: NodeJS.Signals): Promise<unknown> => {

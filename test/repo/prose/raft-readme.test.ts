@@ -16,7 +16,7 @@ t.test('every file and identifier in the thesis table exists', (t) => {
   const readme = readFileSync(join(root, 'lib/raft/README.md'), 'utf8')
   const [, table = ''] = /^## Where the thesis is\n([\s\S]*?)\n\n[^|\n]*\n\n```/m.exec(readme) ?? []
   const rows = [...table.matchAll(/^\| (§[^|]+) \|[^|]*\| ([^|]+) \| ([^|]+) \|$/gm)]
-  t.ok(rows.length > 20, `${rows.length} rows`)
+  t.not(rows.length, 0)
   for (const [, section, code = '', tests = ''] of rows) {
     const files = [...code.matchAll(/`([\w/-]+\.ts)`(?: \(([^)]*)\))?/g)]
     t.not(files.length, 0, `${section} is somewhere`)

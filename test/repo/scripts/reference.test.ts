@@ -82,17 +82,16 @@ t.test('a main call without an example or real error codes is reported', async (
   ])
 })
 
-t.test('advanced and deprecated items are only on their own page, with what to use instead', async (t) => {
+t.test('advanced items are only on their own page, with what to use instead', async (t) => {
   const advanced = pages.get('api/advanced.md') ?? ''
   const ordinary = [...pages].flatMap(([path, text]) => (path === 'api/advanced.md' ? [] : text)).join('\n')
-  for (const heading of ['class RaftRunner', 'function nearest', 'Services.converge', 'Cluster.blobs']) {
-    t.match(advanced, new RegExp(`^### ${heading}\n\n\\*\\*(Advanced|Deprecated)\\.\\*\\* \\w`, 'm'), heading)
+  for (const heading of ['class RaftRunner', 'Services.converge', 'Cluster.blobs']) {
+    t.match(advanced, new RegExp(`^### ${heading}\n\n\\*\\*Advanced\\.\\*\\* \\w`, 'm'), heading)
     t.notMatch(ordinary, new RegExp(`^#+ ${heading}$`, 'm'))
   }
-  t.match(advanced, /^## skein\/queue\n[^#]+#[^#]+### ResultOptions\.timeoutMs\n\n\*\*Deprecated\.\*\* Use `deadlineMs`/m)
-  const [resultOptions] = /^## interface ResultOptions\n[\s\S]*?^## /m.exec(ordinary) ?? ['']
-  t.match(resultOptions, '`deadlineMs?`')
-  t.notMatch(resultOptions, '`timeoutMs?`', "a field leaves its type's table")
+  const [cluster] = /^## interface Cluster\n[\s\S]*?^## /m.exec(ordinary) ?? ['']
+  t.match(cluster, '| `level` |')
+  t.notMatch(cluster, '| `blobs` |', "a field leaves its type's table")
   t.notMatch(pages.get('api.md'), 'advanced.md#', 'the index lists none of them')
 })
 
@@ -107,7 +106,7 @@ t.test('a type moves to the advanced page only if nothing ordinary uses it', asy
     interface Handle { tool: Tool }
     interface Shared {}
     declare class Maker {}
-    /** @deprecated Use Box. */
+    /** @advanced Use Box. */
     interface Crate { slat: Slat }
     interface Slat {}
     interface Shelf { crate: Crate }`)
@@ -129,16 +128,16 @@ t.test('a tag without advice, or inside an unnamed object type, is reported', as
   const items = itemsOf(`
     /** @advanced */
     interface Box {
-      /** The lid. @deprecated */
+      /** The lid. @advanced */
       lid: string
       size: {
-        /** @deprecated Use width. */
+        /** @advanced Use width. */
         breadth: number
       }
     }`)
   t.strictSame(gapsOfMarks(items), [
     'Box does not say in @advanced what to use instead',
-    'Box.lid does not say in @deprecated what to use instead',
+    'Box.lid does not say in @advanced what to use instead',
     'Box tags breadth inside an object type; give that type a name',
   ])
 })

@@ -36,7 +36,6 @@ function createRepository(t: Test, changes: Record<string, string> = {}) {
     'README.md': 'npm install ./skein-0.10.0.tgz, since 0.10.0',
     'examples/Dockerfile': 'COPY skein-0.10.0.tgz .',
     'test/support/earlier-releases.ts': "const commits = {\n  '0.9.0': 'abc',\n}\nexport const lastRelease = '0.9.0'\n",
-    'test/cluster/mixed-releases.test.ts': 'testMixedCluster(lastRelease, 1)',
     ...changes,
   }
   for (const [path, text] of Object.entries(files)) write(path, text)
@@ -125,7 +124,6 @@ t.test('--next makes the tagged release the last one, once', options, async (t) 
     read('test/support/earlier-releases.ts'),
     `'0.10.0': '${git('rev-parse', 'HEAD')}',\n}\nexport const lastRelease = '0.10.0'`,
   )
-  t.equal(read('test/cluster/mixed-releases.test.ts'), 'testMixedCluster(lastRelease, 2)')
   t.equal(read('CHANGELOG.md'), '## Unreleased\n\n## 0.10.0 (2027-01-05)\n')
   git('commit', '-am', 'Start the next release')
   t.match(release('--next'), { status: 1, stderr: /already listed/ })
@@ -133,6 +131,6 @@ t.test('--next makes the tagged release the last one, once', options, async (t) 
 
 t.test('the README and the queue tutorial have the examples that test a tarball', async (t) => {
   const { exampleOf } = await import(pathToFileURL(join(root, 'scripts/release/tarball.mjs')).href)
-  t.match(exampleOf(read('README.md')), { program: /createPeer/, script: /^node \S+\nwait$/ })
+  t.match(exampleOf(read('README.md')), { program: /createPeer/, file: 'cluster.mjs' })
   t.match(exampleOf(read('docs/start/queue.md')), { program: /createQueue/, script: /\nuntil .* '7003 sends mail'; do/ })
 })

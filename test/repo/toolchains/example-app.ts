@@ -64,13 +64,13 @@ export async function testExampleApp(t: Test, { name, handlerFile, bill }: Examp
     const ports = await freePorts(6)
     const addresses = ports.slice(3).map((port) => `127.0.0.1:${port}`)
     const url = `skein://${makeFoundingToken()}@${addresses.join()}`
-    const startAll = async (more: object) => {
-      const own = (at: number) => ({ SKEIN_JOIN: url, SKEIN_LISTEN: addresses[at], SKEIN_DIR: `.skein-${at}`, ...more })
+    const startAll = async () => {
+      const own = (at: number) => ({ SKEIN_JOIN: url, SKEIN_LISTEN: addresses[at], SKEIN_DIR: `.skein-${at}` })
       const apps = addresses.map((_, at) => start(t, 'start', ports[at]!, own(at)))
       for (const port of ports.slice(0, 3)) await eventually('it works', async () => (await resultOf(port, 1)) === 'billed 1')
       return apps
     }
-    const apps = await startAll({ FIRST_DEPLOY: '1' })
+    const apps = await startAll()
     const running = resultOf(ports[0]!, 7)
     await eventually('the job runs', async () => apps.some(({ output }) => output.includes('billing 7')))
     // A balancer keeps its connection busy until the app closes it.
@@ -85,7 +85,7 @@ export async function testExampleApp(t: Test, { name, handlerFile, bill }: Examp
     t.strictSame(await Promise.all(apps.map(async ({ exited }) => (await exited)[0])), [0, 0, 0])
     t.notMatch(apps.map(({ output }) => output).join(), /has not ended/)
 
-    const next = await startAll({})
+    const next = await startAll()
     const client = await connect(url)
     t.teardown(() => client.stop())
     t.match((await createQueue(client, 'invoices').status()).totals, { lost: 0, failed: 0 })

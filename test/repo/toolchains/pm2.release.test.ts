@@ -54,12 +54,11 @@ const cleanStops = () =>
 
 await t.test('pm2 starts three managers, restarts them under load, and stops them cleanly', slow, async (t) => {
   t.teardown(() => sh('pm2 kill'))
-  const [firstStart = '', restartWithoutFirstDeploy = ''] = recipe('FIRST_DEPLOY', 'sh').split('\n')
-  await sh(firstStart)
+  await sh(recipe('pm2 start', 'sh'))
   await eventually('it serves', visit)
 
   let isRestarting = true
-  const restart = sh(restartWithoutFirstDeploy).finally(() => {
+  const restart = sh(recipe('pm2 ls', 'sh')).finally(() => {
     isRestarting = false
   })
   const visits: (number | undefined)[] = []
@@ -67,7 +66,7 @@ await t.test('pm2 starts three managers, restarts them under load, and stops the
   await restart
   t.equal(visits.filter((count) => count === undefined).length, 0, 'no visit fails during a restart')
   t.same(cleanStops(), [1, 1, 1])
-  t.match(await instances(), Array(3).fill({ pm2_env: { status: 'online', restart_time: 1, FIRST_DEPLOY: '0' } }))
+  t.match(await instances(), Array(3).fill({ pm2_env: { status: 'online', restart_time: 1 } }))
 
   const last = (await visit()) as number
   await sh('pm2 stop app')

@@ -2,10 +2,12 @@
  * Tests the tutorials that need only Node. `follow` types a page's commands into a real shell, and compares their output with the
  * page, ignoring whatever matches `varying`. test/system/docs/shop-tutorial.release.test.ts covers the shop tutorial.
  */
-import { spawn } from 'node:child_process'
-import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { execFile, spawn } from 'node:child_process'
+import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
 import { page, read, root } from '../../support/documents.js'
 import { freePort } from '../../support/ports.js'
@@ -36,11 +38,15 @@ async function openTerminal(t: Test): Promise<{ terminals: Record<string, Termin
   return { terminals: { '': terminal }, dir }
 }
 
-t.test("the README's program moves its task to another peer", { ...options }, async (t) => {
-  const [, section = ''] = /## Installation\n(.*?)```text/s.exec(read('README.md')) ?? []
-  const transcript = await follow(t, section, { ...(await openTerminal(t)), varying: [/\b[abc]\b/g] })
-  const [first, second] = transcript.at(-1)?.[1].match(/\b[abc]\b/g) ?? []
-  t.not(first, second)
+t.test("the README's program, started three times on one host, forms a cluster", { ...options }, async (t) => {
+  const { exampleOf, threeTerminals } = await import(pathToFileURL(join(root, 'scripts/release/tarball.mjs')).href)
+  const { dir } = await openTerminal(t)
+  const { file, program } = exampleOf(read('README.md'))
+  writeFileSync(join(dir, file), program)
+  const env = { PATH: `${dirname(process.execPath)}:${process.env.PATH}` }
+  const { stdout } = await promisify(execFile)('sh', ['-ec', threeTerminals], { cwd: dir, env })
+  t.match(stdout, /^a leads$/m)
+  t.match(readFileSync(join(dir, 'a.log'), 'utf8'), /^join with skein:\S+\na leads\nthe service runs here\n/)
 })
 
 t.test('queue.md: three instances share their jobs, and exit on SIGTERM', { ...options }, async (t) => {

@@ -2,35 +2,41 @@
  * One simulated process of an app that embeds a skein manager or client, from joining to exit. It replaces the production code
  * that owns sockets, disks and timers, but calls the real functions that decide when a manager is ready and when it may exit.
  */
-import { releaseLevel } from '../../../lib/base/version.js'
-import { announcesStop, settleWithinMs } from '../../../lib/control/manager/members/own-vote.js'
+
+import { settleElections } from '../../../lib/control/manager/members/own-vote.js'
 import { describeQuorumLoss, type QuorumLoss, reportLossEveryMs } from '../../../lib/control/manager/members/quorum-loss.js'
-import { awaitsDemotion, planSuccession, successorOf } from '../../../lib/control/manager/members/succession.js'
-import { isVoteSettled } from '../../../lib/control/manager/members/votes.js'
+import { awaitsDemotion, successorOf } from '../../../lib/control/manager/members/succession.js'
 import { DuplicatePeers, probeEveryMs } from '../../../lib/model/nodes/duplicates.js'
+import type { NodeDescription } from '../../../lib/model/nodes/node.js'
 import { Founder } from './founder.js'
-import { type Cluster, Replica, recordOf } from './replica.js'
-import { type Disk, type PlatformSimulation, tickMs } from './simulation.js'
+import { Cluster, Replica, recordOf } from './replica.js'
+import { type Disk, electionMs, type PlatformSimulation, tickMs } from './simulation.js'
 
 export interface Options {
   /** If set, an instance without a Raft log may bootstrap a cluster of this many managers. Otherwise it can only join one. */
   readonly expect?: number | undefined
   readonly isClient?: boolean
-  /** The feature level of its skein release: a number that rises as releases add cluster features. */
+  /** It bootstraps a cluster alone, and invites the others. */
+  readonly isFirst?: boolean
+  readonly managers?: number | 'all' | undefined
+  /** The feature level of its release. Default 11. */
   readonly level?: number
   /** A bit for each network that it is attached to. */
   readonly network?: number
 }
 
-const [joinWithinMs, leaveWithinMs] = [30_000, 6_000]
+const [joinWithinMs, leaveWithinMs, recordedWithinMs] = [30_000, 6_000, 1_000]
 
 export class Instance {
   readonly sim: PlatformSimulation
   readonly disk: Disk
   readonly id: number
-  readonly level: number
+  /** Tells the processes of one node apart. */
+  readonly instance: string
   /** Tracks reachable managers that belong to another cluster, which can fail this instance's readiness check. */
   readonly duplicates = new DuplicatePeers()
+  readonly managers: number | 'all' | 'auto'
+  readonly level: number
   network: number
   /**
    * `settling`: it has joined and waits for the set of Raft voters to settle. `draining`: it finishes its jobs after SIGTERM.
@@ -53,23 +59,31 @@ export class Instance {
   #phaseAtMs: number
   #leaderSeenAtMs: number
   #probeAtMs = 0
-  #writeAtMs = 0
-  /** The applied log index at which it first saw itself as a voter. */
-  #promotedAt: number | undefined
+  #crashAfterMs: number | undefined
+  readonly startedAtMs: number
+  #readyAtMs: number | undefined
+  /** The applied log index at which it first saw its own process recorded. */
+  #recordedAt: number | undefined
 
-  constructor(sim: PlatformSimulation, disk: Disk, { expect, isClient = false, level = releaseLevel, network = 1 }: Options) {
+  constructor(
+    sim: PlatformSimulation,
+    disk: Disk,
+    { expect, isFirst, isClient = false, network = 1, managers, level = 11 }: Options,
+  ) {
+    this.managers = managers ?? 'auto'
+    this.level = level
     this.sim = sim
     this.disk = disk
     this.id = disk.id
-    this.level = level
     this.network = network
     this.#isClient = isClient
-    this.#phaseAtMs = this.#leaderSeenAtMs = sim.now
-    sim.instances.push(this)
+    this.startedAtMs = this.#phaseAtMs = this.#leaderSeenAtMs = sim.now
+    this.instance = `${sim.instances.push(this)}`
     if (sim.hosts.get(disk.id)?.isUp) this.#fail('locked')
     else if (!isClient) sim.hosts.set(disk.id, this)
     if (!this.isUp) return
     if (disk.log !== undefined) this.#enter(disk.log.cluster)
+    else if (isFirst) this.#enter(new Cluster([disk], undefined, sim.now))
     else if (expect !== undefined && !isClient) this.founder = new Founder(this, expect)
     this.after(Math.floor(sim.random() * tickMs), this.#tick)
   }
@@ -86,11 +100,9 @@ export class Instance {
     return this.isUp && this.phase === 'running' && this.leader !== undefined && !this.duplicates.failsReadiness
   }
 
-  /** Whether it tells the leader that it is stopping, so that it can be demoted. Every manager's release must support that. */
+  /** Whether it tells the leader that it is stopping, so that it can be demoted. */
   get isStopping(): boolean {
-    if (this.replica === undefined || (this.phase !== 'draining' && this.phase !== 'departing')) return false
-    const levels = [...this.replica.records.keys()].map((id) => this.sim.hosts.get(id)?.level ?? releaseLevel)
-    return announcesStop(this.disk, this.replica.floor, Math.min(...levels))
+    return this.replica !== undefined && (this.phase === 'draining' || this.phase === 'departing')
   }
 
   get leader(): Replica | undefined {
@@ -109,6 +121,19 @@ export class Instance {
 
   kill(): void {
     if (this.isUp) this.exitedAtMs = this.sim.now
+  }
+
+  /** The app throws this long after `createPeer` has resolved. */
+  crashAfter(delayMs: number): void {
+    this.#crashAfterMs = delayMs
+  }
+
+  write(onWritten: () => void): void {
+    const { now } = this.sim
+    this.leader?.write(() => {
+      this.wroteAtMs = Math.max(this.wroteAtMs, now)
+      onWritten()
+    })
   }
 
   /** SIGTERM now, and SIGKILL after the grace period. The app needs `jobMs` to finish its jobs. */
@@ -132,6 +157,8 @@ export class Instance {
   #begin(phase: Instance['phase']): void {
     this.phase = phase
     this.#phaseAtMs = this.sim.now
+    if (phase === 'running') this.#readyAtMs = this.sim.now
+    if (phase === 'running' && this.#crashAfterMs !== undefined) this.sim.after(this.#crashAfterMs, () => this.kill())
   }
 
   #fail(failure: Instance['failure']): void {
@@ -151,14 +178,10 @@ export class Instance {
   }
 
   readonly #tick = (): void => {
-    const { now } = this.sim
     this.after(tickMs, this.#tick)
     if (this.founder !== undefined) this.founder.tick()
     else if (this.replica !== undefined) this.#manage(this.replica)
     else if (this.phase === 'joining') this.#join()
-    if (this.phase !== 'running' || now < this.#writeAtMs) return
-    this.#writeAtMs = now + 3_000
-    this.leader?.serve(() => (this.wroteAtMs = now))
   }
 
   #join(): void {
@@ -182,11 +205,10 @@ export class Instance {
   /** One tick of a manager: drives Raft, updates its own node record through the leader, and looks for a second cluster. */
   #manage(replica: Replica): void {
     replica.tick()
-    const [{ leader }, { now }, { isStopping }] = [replica, this.sim, this]
-    if (leader !== undefined) this.#leaderSeenAtMs = now
+    const [{ leader }, { now }] = [replica, this.sim]
+    if (leader !== undefined) [this.#leaderSeenAtMs, this.loss] = [now, undefined]
     if (now - this.#leaderSeenAtMs >= reportLossEveryMs) this.#reportLoss(replica)
-    if ((replica.records.get(this.id)?.isStopping === true) !== isStopping)
-      leader?.edit(this.id, ({ isStopping: _, ...was }) => (isStopping ? { ...was, isStopping } : was))
+    if (leader !== undefined) this.#report(replica, leader)
     leader?.mark(this.id, this.phase === 'departing' ? 'stopped' : 'ready')
     if (this.phase === 'settling') this.#settle(replica)
     if (this.phase === 'departing') this.#depart(replica)
@@ -199,6 +221,23 @@ export class Instance {
     )
   }
 
+  /** Has the leader record what this manager's record lacks. Returns false if it lacks nothing. */
+  #report({ records, level }: Replica, leader: Replica | undefined): boolean {
+    const [own, { instance, managers, isStopping, sim }] = [records.get(this.id), this]
+    if (own === undefined) return true
+    const [startedAtMs, readyAtMs] = [this.startedAtMs + sim.skippedMs, this.#readyAtMs && this.#readyAtMs + sim.skippedMs]
+    const description = { software: { version: '', level: this.level } } as NodeDescription
+    const isCurrent = own.process?.instance === instance && (own.process.readyAtMs === undefined) === (readyAtMs === undefined)
+    if (own.description?.software?.level !== this.level) leader?.edit(this.id, (was) => ({ ...was, description }))
+    else if (level > 10 && !isCurrent) {
+      const ready = readyAtMs !== undefined && { readyAtMs }
+      const since = own.process?.instance === instance ? own.process.startedAtMs : startedAtMs
+      leader?.edit(this.id, (was) => ({ ...was, process: { instance, managers, startedAtMs: since, ...ready } }))
+    } else if ((own.isStopping === true) !== isStopping) leader?.recordStopping(this.id, isStopping)
+    else return false
+    return true
+  }
+
   #reportLoss({ conf, records }: Replica): void {
     const voters = conf.voters.map((id) => ({
       name: `${id}`,
@@ -209,39 +248,37 @@ export class Instance {
     this.#leaderSeenAtMs = this.sim.now
   }
 
-  /**
-   * Starts running once this manager is a voter and any voters that it replaces are demoted, or after a timeout. `floor` is the
-   * number of voters above which absent managers lose their vote.
-   */
-  #settle({ leader, conf, floor, applied, records }: Replica): void {
+  /** Starts running once the leader has no more votes to move for this manager, or after a timeout. */
+  #settle(replica: Replica): void {
+    const { leader, applied, records } = replica
     if (leader === undefined || !records.has(this.id)) {
       this.#begin('settling')
       return
     }
-    if (conf.voters.includes(this.id)) this.#promotedAt ??= applied
-    const dependable = [...leader.status().progress].flatMap(([id, { match }]) =>
-      match >= (this.#promotedAt ?? 0) && !leader.records.get(id)?.isStopping ? [id] : [],
-    )
-    if (isVoteSettled(this.id, conf.voters, floor, dependable) || this.sim.now - this.#phaseAtMs >= settleWithinMs)
-      this.#begin('running')
+    const isRecorded = !this.#report(replica, undefined)
+    if (isRecorded) this.#recordedAt ??= applied
+    const isSettled = isRecorded && leader.isSettled(this.id, this.#recordedAt ?? applied)
+    if (isSettled || this.sim.now - this.#phaseAtMs >= settleElections * electionMs) this.#begin('running')
   }
 
   /** Hands over leadership and the vote, then exits. Mirrors the production functions `giveUpVote` and `leaveForGood`. */
   #depart(replica: Replica): void {
-    const [{ sim, id: self }, { conf, floor, records, isLeading, leader }, status] = [this, replica, replica.status()]
+    const [{ sim, id: self }, { conf, records, isLeading, leader }, status] = [this, replica, replica.status()]
     const staying = [...records.values()]
       .filter(({ raftId }) => (sim.reach(this, raftId)?.phase ?? 'departing') !== 'departing')
-      .map((record) => ({ ...record, node: record.id }))
-    const view = { ...status, self, staying, responsive: new Set(status.quorum.answering) }
+      .map(({ raftId, isStopping, process }) => ({ raftId, isStopping, startedAtMs: process?.startedAtMs }))
+    const heir = isLeading ? successorOf({ ...status, staying, responsive: new Set(status.quorum.answering) }) : undefined
     const linked = conf.voters.filter((id) => sim.reach(this, id) !== undefined).length
+    const waitedMs = sim.now - this.#phaseAtMs
+    const mayGetVote = leader !== undefined && waitedMs < recordedWithinMs && this.#report(replica, undefined)
     // A manager without a disk cannot return, so it waits to be removed. One with a disk waits only for a demotion that is due,
     // or to hand over leadership.
     const waits = this.disk.isEphemeral
       ? staying.length > 0 && (leader ?? replica).records.has(self)
-      : awaitsDemotion({ ...view, linked, floor, isSingle: replica.cluster.expect === 1 }) ||
-        (isLeading && successorOf(view) !== undefined)
-    if (!waits || sim.now - this.#phaseAtMs >= leaveWithinMs) this.kill()
-    else if (isLeading) replica.carryOut(planSuccession(view))
+      : mayGetVote || heir !== undefined || awaitsDemotion(replica.facts(), self, staying, linked)
+    if (!waits || waitedMs >= leaveWithinMs) this.kill()
+    else if (heir !== undefined) replica.carryOut({ type: 'hand-over', to: heir })
+    else if (isLeading) replica.moveVotes()
     else if (this.disk.isEphemeral) leader?.edit(self, (was) => ({ ...was, becoming: 'worker' }))
   }
 }

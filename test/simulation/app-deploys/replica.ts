@@ -5,14 +5,11 @@
 
 import assert from 'node:assert/strict'
 import { silentLogger } from '../../../lib/base/logger.js'
+import type { ManagerRecord, VoteFacts } from '../../../lib/control/manager/members/electorate.js'
 import { planMembers } from '../../../lib/control/manager/members/role-controller.js'
-import {
-  type ManagerRecord,
-  VoterController,
-  type VoterControllerDeps,
-} from '../../../lib/control/manager/members/voter-controller.js'
-import { type VotesStep, voterFloor } from '../../../lib/control/manager/members/votes.js'
+import { VoterController, type VotesStep } from '../../../lib/control/manager/members/voter-controller.js'
 import { legacyNodeText } from '../../../lib/model/legacy-text/nodes.js'
+import { findLevel } from '../../../lib/model/level.js'
 import {
   type ConfState,
   checkInvariants,
@@ -27,8 +24,9 @@ import {
 } from '../../../lib/raft/core/index.js'
 import { roleOf } from '../../../lib/raft/runner/role-events.js'
 import { LastContacts, type RaftRunnerStatus } from '../../../lib/raft/runner/status.js'
+import { History } from './history.js'
 import type { Instance } from './instance.js'
-import { type Disk, electionTicks, tickMs } from './simulation.js'
+import { type Disk, electionMs, electionTicks, tickMs } from './simulation.js'
 
 type Command = (replica: Replica) => void
 
@@ -37,7 +35,7 @@ export class Cluster {
   /** The disks of the initial voters. */
   readonly founders: readonly Disk[]
   /** The number of managers that the cluster was bootstrapped for. */
-  readonly expect: number
+  readonly expect: number | undefined
   readonly createdAtMs: number
   /** A log entry holds an index into this list. */
   readonly commands: Command[] = []
@@ -47,8 +45,13 @@ export class Cluster {
   readonly leaders = new Map<number, number>()
   /** The log indexes of the writes that were acknowledged to the app. */
   readonly acknowledged: number[] = []
+  /** When a write was last acknowledged that only one manager had stored. */
+  lastOnOneDiskMs = 0
+  /** The Raft ids of the managers with a disk whose records were deleted. */
+  readonly forgotten = new Set<number>()
+  readonly history = new History()
 
-  constructor(founders: readonly Disk[], expect: number, nowMs: number) {
+  constructor(founders: readonly Disk[], expect: number | undefined, nowMs: number) {
     this.founders = founders
     this.expect = expect
     this.createdAtMs = nowMs
@@ -77,17 +80,23 @@ const decode = (data: Uint8Array): number => (data[0] ?? 0) * 256 + (data[1] ?? 
 
 export class Replica {
   readonly cluster: Cluster
-  /** The number of voters above which absent managers lose their vote. */
-  readonly floor: number
   readonly records = new Map<number, ManagerRecord>()
   readonly writes = new Set<number>()
   conf: ConfState
   applied = 0
+  level = 10
+  /** The value of the app's key. */
+  #value: number | null = null
+  /** The reads that wait for their index, and then for its entry. */
+  readonly #reads = new Map<number, { index?: number; end(value: number | null): void }>()
   readonly #host: Instance
   readonly #node: RawNode
   readonly #storage: MemoryStorage
   readonly #contacts = new LastContacts()
-  #controller: VoterController | undefined
+  readonly #controller: VoterController
+  /** The managers whose stop this leader has proposed. */
+  readonly #announced = new Set<number>()
+  #isRechecking = false
   #appliedTerm = 0
   /** The log index of the latest membership step. The next step waits until that entry is applied. */
   #stepIndex = 0
@@ -97,7 +106,6 @@ export class Replica {
     this.#host = host
     this.#storage = storage
     this.cluster = cluster
-    this.floor = voterFloor(cluster.expect, undefined) as number
     this.conf = storage.initialState().confState
     for (const disk of cluster.founders) this.records.set(disk.id, recordOf(disk, cluster.createdAtMs))
     const settings = { checkQuorum: true, preVote: true, stepDownOnRemoval: true, disableProposalForwarding: true }
@@ -108,7 +116,25 @@ export class Replica {
       heartbeatTick: 1,
       random: host.sim.random,
       ...settings,
+      waitsForStandby: true,
     })
+    const [{ sim }, own] = [host, `${host.id}`]
+    this.#controller = new VoterController(
+      {
+        clock: { now: () => sim.now },
+        logger: silentLogger,
+        raft: this,
+        facts: () => this.facts(),
+        instanceOf: (node) => sim.reach(host, Number(node))?.instance,
+        isStopping: (node) =>
+          node === own
+            ? host.isStopping && this.records.get(host.id)?.isStopping === true
+            : this.#announced.has(Number(node)) || undefined,
+        dial: ({ raftId }, done) => host.after(5, () => done(sim.reach(host, raftId) !== undefined)),
+        hasVolumes: () => false,
+      },
+      electionMs,
+    )
   }
 
   get isLeading(): boolean {
@@ -126,6 +152,35 @@ export class Replica {
     const [{ id, term, lead: leader, commit: commitIndex, progress }, { conf, applied: appliedIndex }] = [status, this]
     const [quorum, lastIndex] = [this.#contacts.quorum(id, conf, electionTicks), this.#node.lastIndex()]
     return { id, term, leader, role: roleOf(status), commitIndex, appliedIndex, lastIndex, conf, progress, quorum, transfers: [] }
+  }
+
+  facts(): VoteFacts {
+    const [{ id, managers, sim }, { level, cluster }] = [this.#host, this]
+    return {
+      cluster: { level, ...(cluster.expect !== undefined && { expect: cluster.expect }) },
+      records: [...this.records.values()],
+      voters: this.conf.voters,
+      own: { node: `${id}`, managers },
+      nowMs: sim.now + sim.skippedMs,
+      electionMs,
+    }
+  }
+
+  /** Mirrors the production class `VoteDesk`, as does `recordStopping`. */
+  isSettled(id: number, index: number): boolean {
+    return !this.#mayRise() && this.#controller.isSettled(id, index)
+  }
+
+  recordStopping(id: number, isStopping: boolean): void {
+    if (isStopping) this.#announced.add(id)
+    this.edit(id, ({ isStopping: _, ...was }) => (isStopping ? { ...was, isStopping } : was))
+    this.submit((replica) => replica.#announced.delete(id))
+  }
+
+  /** A stopping leader makes only changes of the voters. */
+  moveVotes(): void {
+    const step = this.#plan()
+    if (step?.type === 'change') this.carryOut(step)
   }
 
   heardAtMs(id: number): number | undefined {
@@ -156,24 +211,38 @@ export class Replica {
 
   /** Proposes marking a manager as ready or down, unless it already is. */
   mark(id: number, reason: 'ready' | 'stopped' | 'died'): void {
-    const [state, stateAtMs] = [reason === 'ready' ? 'ready' : 'down', this.#host.sim.now] as const
+    const [state, stateAtMs] = [reason === 'ready' ? 'ready' : 'down', this.facts().nowMs] as const
     if (this.records.get(id)?.state !== state)
       this.edit(id, (was) => ({ ...was, state, message: legacyNodeText[reason], stateAtMs }))
   }
 
-  /** An app's write, and a read that must see every write acknowledged before it. A write is named by its log index. */
-  serve(onWritten: () => void): void {
-    this.#drive(() =>
-      this.#node.readIndex(
-        Uint8Array.of(...encode(this.cluster.acknowledged.at(-1) ?? 0), ...encode(this.cluster.commands.length)),
-      ),
-    )
+  /** An app's write, which is named by its log index. */
+  write(onWritten: () => void): void {
+    const { id, end } = this.cluster.history.begin('put')
     this.submit((replica) => {
       replica.writes.add(replica.applied)
+      replica.#value = id
       if (replica !== this) return
-      this.cluster.acknowledged.push(this.applied)
+      const [{ sim }, { cluster, applied }] = [this.#host, this]
+      const copies = sim.instances.filter(({ disk: { log } }) => log?.cluster === cluster && log.storage.lastIndex() >= applied)
+      if (new Set(copies.map(({ id }) => id)).size < 2) cluster.lastOnOneDiskMs = sim.now
+      cluster.acknowledged.push(applied)
+      end(id)
       onWritten()
     })
+  }
+
+  /** A linearizable read, on a leader, a follower or a standby. */
+  read(): void {
+    const { id, end } = this.cluster.history.begin('get')
+    this.#reads.set(id, { end })
+    this.#drive(() => this.#node.readIndex(encode(id)))
+  }
+
+  #finishReads(readStates: Ready['readStates']): void {
+    for (const { index, requestCtx } of readStates) Object.assign(this.#reads.get(decode(requestCtx)) ?? {}, { index })
+    for (const [id, { index = Number.POSITIVE_INFINITY, end }] of this.#reads)
+      if (index <= this.applied && this.#reads.delete(id)) end(this.#value)
   }
 
   /**
@@ -187,6 +256,7 @@ export class Replica {
     }
     if (step.type === 'change') this.#drive(() => this.#node.proposeConfChange({ changes: [step.change] }))
     else this.submit(({ records }) => records.delete(step.member.raftId))
+    if (step.type === 'forget') this.cluster.forgotten.add(step.member.raftId)
     this.#stepIndex = this.#node.lastIndex()
   }
 
@@ -194,26 +264,37 @@ export class Replica {
   #reconcileMembers(): void {
     const host = this.#host
     if (!this.isLeading || host.phase === 'departing') return
-    this.#controller ??= this.#newController()
-    for (const id of this.records.keys()) if (host.sim.isRefused(host, id)) this.mark(id, 'died')
-    if (this.applied >= this.#stepIndex)
-      this.carryOut(planMembers({ raft: this, votes: 'all', voters: this.#controller }, [...this.records.values()]).step)
+    for (const id of this.records.keys()) {
+      if (host.sim.isRefused(host, id) && this.records.get(id)?.state !== 'down') this.mark(id, 'died')
+      // A link that closes is reported to Raft.
+      if (host.sim.isRefused(host, id) && this.conf.learners.includes(id)) this.#node.reportUnreachable(id)
+    }
+    if (this.applied < this.#stepIndex) return
+    if (this.#mayRise()) {
+      this.submit((replica) => (replica.level = 11))
+      this.#stepIndex = this.#node.lastIndex()
+    } else this.carryOut(this.#plan())
   }
 
-  #newController(): VoterController {
-    const clock = { now: () => this.#host.sim.now }
-    // The controller reads only the time and the cluster's `expect`.
-    const reads = { clock, store: { time: clock, view: () => this } } as unknown as Pick<VoterControllerDeps, 'clock' | 'store'>
-    const [floor, isStopping] = [() => this.floor, () => this.#host.isStopping]
-    return new VoterController({
-      logger: silentLogger,
-      ...reads,
+  #mayRise(): boolean {
+    return findLevel(this, this.records.values(), this.conf.voters).type === 'rise'
+  }
+
+  #plan(): VotesStep | undefined {
+    if (this.applied < this.#stepIndex) return undefined
+    const { step, againMs = tickMs } = planMembers({
       raft: this,
-      votersWanted: undefined,
-      electionMs: electionTicks * tickMs,
-      floor,
-      isStopping,
+      votes: this.#controller,
+      managerRecords: () => this.facts().records,
     })
+    if (step === undefined && againMs < tickMs && !this.#isRechecking) {
+      this.#isRechecking = true
+      this.#host.after(2 * againMs, () => {
+        this.#isRechecking = false
+        this.#reconcileMembers()
+      })
+    }
+    return step
   }
 
   /** Feeds one input to Raft and processes its output, after a simulated fsync where Raft requires one. */
@@ -234,7 +315,7 @@ export class Replica {
 
   #roleChanged(): void {
     const [{ state, term, id }, { leaders }] = [this.#node.raft, this.cluster]
-    this.#controller = undefined
+    this.#announced.clear()
     this.#stepIndex = 0
     if (state !== 'StateLeader') return
     assert.equal(leaders.get(term) ?? id, id, 'two leaders in one term')
@@ -246,7 +327,7 @@ export class Replica {
     if (hardState !== undefined) this.#storage.setHardState(hardState)
     for (const message of messages) this.#host.sim.send(this.#host, message.to, ({ replica }) => replica?.receive(message))
     for (const entry of committedEntries) this.#apply(entry)
-    for (const { index, requestCtx } of readStates) assert(index >= decode(requestCtx), 'a read missed an acknowledged write')
+    this.#finishReads(readStates)
     this.#node.advance()
     this.#isSyncing = false
     if (softState !== undefined || committedEntries.some(isConfChange)) checkInvariants(this.#node)
@@ -260,7 +341,9 @@ export class Replica {
     assert.equal(committed[index], content, 'two entries were committed at one index')
     this.applied = index
     this.#appliedTerm = term
+    const [voters, leads] = [this.conf.voters.length, this.isLeading]
     if (isConfChange(entry)) this.conf = this.#node.applyConfChange(decodeConfChange(entry))
     else if (data.length > 0) commands[decode(data)]?.(this)
+    if (leads && this.conf.voters.length !== voters) this.#host.sim.onVotersChanged?.()
   }
 }

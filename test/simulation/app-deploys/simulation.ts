@@ -8,6 +8,7 @@ import type { Cluster } from './replica.js'
 
 /** The election timeout is the default second. Fewer ticks make a seed cheaper. */
 export const [tickMs, electionTicks] = [250, 4]
+export const electionMs = tickMs * electionTicks
 
 export interface Disk {
   /** The node's id, which is also its Raft id. */
@@ -29,6 +30,10 @@ export class PlatformSimulation {
   readonly syncMs: number
   /** The time that it takes to save one Paxos step to disk during a bootstrap. */
   saveMs = 5
+  /** Time that has passed for the cluster's records, but was not simulated. */
+  skippedMs = 0
+  /** Called when a leader has applied a change of the voters. */
+  onVotersChanged: (() => void) | undefined
   readonly #staleMs: number
   readonly #deadAddresses: readonly number[]
   readonly #events = new EventQueue<() => void>()

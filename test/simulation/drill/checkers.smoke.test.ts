@@ -6,7 +6,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { namesCause } from './checkers/candour.js'
 import { checkExit, findOverdue } from './checkers/commands.js'
 import { Journal } from './checkers/journal.js'
 import { alertOf, explains, findFalseAlarm, type ListedProblem } from './checkers/problems.js'
@@ -77,22 +76,6 @@ t.test('a command is overdue five minutes after the last repair', async (t) => {
   t.notOk(isOverdueAt(400_000))
   repaired()
   t.same([700_000, 700_001].map(isOverdueAt), [false, true])
-})
-
-t.test('a complaint of release 0.4.0 counts only if it names the disturbed host, a needed service or the quorum', async (t) => {
-  // That release has no alerts, so its CLI output is searched. Columns: a line of output, the failing request (`order` needs the
-  // database, and `cart` the cache), and whether the line names the cause.
-  for (const [complaint, errand, isNamed] of [
-    ['○ nodes  h1 is down', 'page', true],
-    ['○ disks  h2 has 1 GiB free', 'page', false],
-    ['○ services  shop_db runs 0 of 1', 'order', true],
-    ['○ services  shop_db runs 0 of 1', 'cart', false],
-    ['○ services  shop_web runs 1 of 2', 'order', false],
-    ['○ log  h1 takes 109 ms to write and sync', 'page', false],
-    ['quorum ✖ 1 of 3 managers reachable', 'page', true],
-    ['✖ quorum  2 of 3 managers respond', 'page', false],
-  ] as const)
-    t.equal(namesCause([complaint], errand, [{ kind: 'host', host: 'h1', startMs: 0, repairedMs: 1 }]), isNamed, complaint)
 })
 
 t.test('the commands that a message suggests are extracted verbatim', async (t) => {

@@ -2,10 +2,9 @@
  * The entry point of `npm run drill`, the fault-injection test that runs an example shop on three real or simulated hosts. Exits
  * with 0 if all guarantees held, 1 if not, and 2 if the drill cannot run as requested.
  */
-import { lacksRelease } from '../../support/earlier-releases.js'
+import { lacksRelease, lastRelease } from '../../support/earlier-releases.js'
 import { type DrillArguments, readArguments, usage } from './arguments.js'
 import { drillBlocker, playReal } from './real.js'
-import { previousRelease } from './site/software.js'
 
 const args = readOrExit()
 if (args.isSimulated) {
@@ -31,7 +30,7 @@ function readOrExit(): DrillArguments {
 }
 
 function upgradeBlocker({ steps }: DrillArguments): string | undefined {
-  return (steps?.[0]?.action.kind === 'upgrade' && lacksRelease(previousRelease)) || undefined
+  return (steps?.[0]?.action.kind === 'upgrade' && lacksRelease(lastRelease)) || undefined
 }
 
 function reject(message: string): never {

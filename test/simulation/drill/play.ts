@@ -60,13 +60,12 @@ export class Year {
    * commands. `first` is the kind of the first step.
    */
   async #open(first: Action['kind'] | undefined): Promise<Operator> {
-    const isOnPreviousRelease = first === 'upgrade'
     const [site, transcript] = [this.#site, this.#transcript]
     transcript.record('the shop opens')
     const images = await site.open()
-    const pushed = this.#builds && !isOnPreviousRelease ? undefined : await images.release('v0', 'good')
+    const pushed = this.#builds ? undefined : await images.release('v0', 'good')
     const operator = new Operator({ site, transcript, images, checker: this.checker }, pushed)
-    for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
+    for (const host of site.hosts) host.release = first === 'upgrade' ? 'previous' : 'current'
     for (const host of site.hosts) host.keepsTasks = host.name === 'h2' || first === 'upgrade-build'
     await bootstrapCluster(operator)
     await deployGood(operator, operator.shop, this.#faultFreeScene(operator))
@@ -140,7 +139,6 @@ export class Year {
     await operator.waitUntil('the list of problems is empty', async () => {
       const alerts = await this.checker.alerts.read(operator.desk)
       if (alerts === 'no response') return 'status fails'
-      if (alerts === 'no list') return undefined
       for (const service of servicesToRebalance(alerts)) await operator.skein(['service', 'rebalance', service])
       return findFalseAlarm(alerts, when, this.checker.journal)
     })

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { lacksRelease } from '../../support/earlier-releases.js'
+import { lacksRelease, lastRelease } from '../../support/earlier-releases.js'
 import { usageLines } from '../../support/exceptions.js'
 import { isolate, labBlocker } from '../../support/lab.js'
 import type { DrillArguments } from './arguments.js'
@@ -15,7 +15,7 @@ import { exceptions } from './exceptions.js'
 import { imagesBlocker } from './images/index.js'
 import { Year } from './play.js'
 import { logDir, Site } from './site/site.js'
-import { previousRelease, projectDir } from './site/software.js'
+import { projectDir } from './site/software.js'
 import { formatStep, type Step } from './steps.js'
 import { BrokenPromise, Transcript } from './transcript.js'
 import { drawYear } from './year.js'
@@ -68,7 +68,7 @@ function* reportOf({ journal, requests, counts }: DrillChecker): Generator<strin
 
 /** The seed's random steps, without the upgrade if the previous release is not available. */
 function* playable(seed: number): Generator<Step> {
-  for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || !lacksRelease(previousRelease)) yield step
+  for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || !lacksRelease(lastRelease)) yield step
 }
 
 function flagsOf({ release, asRoot, isPushed }: DrillArguments): string {

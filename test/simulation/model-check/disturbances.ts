@@ -62,7 +62,7 @@ export const disturbances = {
   drain(s, id) {
     const node = s.tables.node(id) as Node
     rejectDrainOverBudget(s.tables, node)
-    s.apply({ op: 'node.update', id, availability: 'drain' }, ...drainOps(s.tables, node, undefined, undefined))
+    s.apply({ op: 'node.update', id, availability: 'drain' }, ...drainOps(node, undefined, undefined))
   },
   crash(s, name) {
     const task = s.allLive.find((each) => crashNameOf(s, each) === name) as Task

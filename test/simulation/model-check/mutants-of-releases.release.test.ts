@@ -1,97 +1,121 @@
 /**
- * Proves that the release search finds bugs. Each mutant disables one fix by overriding the result of a function, in a child
- * process. The search of a "scope" (a stack and its deploy) must then violate the expected property. It tries only some of the
- * scope's commands and faults, to save time.
+ * Proves that the release check finds bugs. Each mutant disables one rule by overriding the result of a function, in a child
+ * process. A history that holds without the mutant must then violate the expected property.
  */
 import t from 'tap'
 import { type Mutation, mutantArguments } from '../../support/mutant.js'
-import type { properties } from './releases/properties.js'
+import type { properties } from './releases/simulation.js'
 import { runSearch } from './releases/test-search.js'
 
 interface Mutant extends Mutation {
-  /** Another function that prevents the same failure, and is therefore disabled too. */
-  readonly secondGuard?: Mutation
-  readonly search: readonly [scope: string, only: string]
+  readonly history: string
   readonly property: keyof typeof properties
 }
 
-const [run, gates] = ['model/stacks/release-run', 'control/orchestrator/start-conditions']
+const [marks, target] = ['protocol/store/resources/release/marks', 'features/stacks/rollback-target']
 const mutants: Readonly<Record<string, Mutant>> = {
-  'a release whose prune was cut short never succeeds': {
-    file: 'features/stacks/release-result',
-    returns: ['isWritten', "stage === 'written'"],
-    search: ['late', 'ctrl-c'],
-    property: 'effect',
+  'a version counts as having worked untried': {
+    file: marks,
+    returns: ['hasWorked', 'true'],
+    history: 'pre-deploy,deploy,deploy bad migration detached,deploy,rollback',
+    property: 'outcome',
   },
-  'a release that timed out in its migration never succeeds': {
-    file: run,
-    returns: ['hasWrittenAll', 'run.failure === undefined && !hasUpdatesLeft(run)'],
-    search: ['releases', 'timeout'],
-    property: 'effect',
+  'finished work is not recorded': {
+    file: 'protocol/store/resources/service/finished-work',
+    returns: ['hasFinished', 'false'],
+    history: 'pre-deploy,seed job,deploy',
+    property: 'ending',
+  },
+  'finished work outlasts its data': {
+    file: 'protocol/store/resources/release/lost-data',
+    returns: ['stacksWithoutData', '[]'],
+    history: 'deploy,deploy,delete data,rollback',
+    property: 'schema',
+  },
+  'a release succeeds without its marks': {
+    file: 'model/stacks/release',
+    returns: ['awaitedServicesOf', '[]'],
+    history: 'pre-deploy,deploy bad migration,scale to zero',
+    property: 'outcome',
+  },
+  "a stack's rollback marks nothing as undone": {
+    file: marks,
+    returns: ['markUndone', 'undefined'],
+    history: 'deploy,deploy,rollback,rollback',
+    property: 'code',
+  },
+  "a rollback's target ignores the marks": {
+    file: 'model/stacks/release',
+    returns: ['isRestorable', "outcome === 'succeeded'"],
+    history: 'deploy,deploy,service rollback,deploy,rollback',
+    property: 'code',
+  },
+  'a rollback reruns finished work': {
+    file: target,
+    returns: ['skipsWork', 'false'],
+    history: 'deploy,deploy,rollback',
+    property: 'code',
+  },
+  'a rollback skips unfinished work': {
+    file: target,
+    returns: ['skipsWork', 'true'],
+    history: 'deploy,deploy bad migration detached,deploy last good files,rollback 1 back',
+    property: 'schema',
+  },
+  'a rollback removes access rules': {
+    file: 'model/traffic/stack-guards',
+    returns: ['keepingStackGuards', 'restored'],
+    history: 'deploy,deploy rule,rollback',
+    property: 'access',
+  },
+  'a deploy removes a rule that was added by hand': {
+    file: 'model/traffic/stack-guards',
+    returns: ['rejectLostGuards', 'undefined'],
+    history: 'deploy,rule by hand,deploy without rule',
+    property: 'code',
+  },
+  "a rollback restores another stack's old secret": {
+    file: 'control/orchestrator/rollout/present-secrets',
+    returns: ['withPresentSecrets', 'spec'],
+    history: 'deploy,rotate password,deploy,rollback',
+    property: 'password',
+  },
+  'a scheduled job does not wait for its dependencies': {
+    file: 'model/stacks/migration-order',
+    returns: ['#updatesBefore', '[]'],
+    history: 'pre-deploy,cron,deploy,deploy crash,cron tick',
+    // The job's new version waits at its gate for ever, so no version runs.
+    property: 'ending',
+  },
+  'a deploy without a build follows the tag': {
+    file: 'features/stacks/own-builds',
+    returns: ['judgeBuilds', '{}'],
+    history: 'pre-deploy,built,deploy,deploy bad migration,repair,deploy without build',
+    property: 'code',
+  },
+  'a confirmation holds for any plan': {
+    file: 'features/stacks/deploy/stale-plan',
+    returns: ['versionOf', '1'],
+    history: 'deploy,deploy,stale rollback after deploy',
+    property: 'confirmation',
   },
   "an operator's routes replace those of the release": {
     file: 'model/stacks/held-spec',
     returns: ['isAtomic', "path[0] === 'routes'"],
-    search: ['commands', 'route web'],
-    property: 'login',
-  },
-  'an indirect dependent does not wait for the migration': {
-    file: gates,
-    returns: ['pendingMigrationsOf', '[]'],
-    search: ['detached', 'rollback'],
-    property: 'migration',
-  },
-  'Ctrl-C skips the updates that follow a proof': {
-    file: 'features/stacks/run/leader-run',
-    returns: ['endsWithCaller', "!hasUpdatesLeft(run) || nextStep(run).type === 'prove'"],
-    search: ['releases', 'ctrl-c'],
-    property: 'effect',
-  },
-  'a deploy of one service discards an interrupted release': {
-    file: 'protocol/store/resources/release/queries',
-    returns: ['unfinishedRelease', 'view.releasesOf(of).slice(-1).find(({ run }) => nextStep(run) && !run.isCancelled)'],
-    search: ['releases', 'ctrl-c,deploy mail'],
-    property: 'effect',
-  },
-  'a restart of an unchanged service supersedes the release': {
-    file: 'control/client/follow/service-observation',
-    returns: ['isDoneInRelease', 'false'],
-    secondGuard: { file: 'model/tasks/rollout', returns: ['requestedVersionOf', 'arguments[0]?.specVersion ?? 0'] },
-    search: ['commands', 'restart mail'],
-    property: 'effect',
-  },
-  'a running retry of a migration counts as stuck': {
-    file: gates,
-    returns: ['isAttempting', 'false'],
-    search: ['endless', 'retry migration'],
-    property: 'effect',
-  },
-  'the untried version of a stopped service counts as good': {
-    file: 'features/stacks/release-result',
-    returns: ['isRestorableNow', 'undefined'],
-    search: ['hanging', 'stop web,deploy prune'],
-    property: 'rollback',
-  },
-  'a stop kills an earlier pre-deploy task in silence': {
-    file: 'control/manager/api/present/present',
-    returns: ['withWarnings', 'service'],
-    search: ['pre-deploy', 'deploy,stop web'],
-    property: 'warning',
-  },
-  'a rollback reruns a removed service in silence': {
-    file: 'features/stacks/handlers',
-    returns: ['runsAgain', 'false'],
-    search: ['seed', 'rollback'],
-    property: 'warning',
+    history: 'deploy,rule by hand in migration',
+    property: 'access',
   },
 }
 
 t.setTimeout(890_000)
 
-for (const [bug, { secondGuard, search, property, ...mutation }] of Object.entries(mutants))
-  t.test(`the release search fails if ${bug}`, { timeout: 300_000 }, async (t) => {
-    const nodeFlags = (secondGuard ? [mutation, secondGuard] : [mutation]).flatMap(mutantArguments)
-    const { output } = await runSearch(['--scope', search[0], '--only', search[1]], nodeFlags)
-    t.match(output, new RegExp(`^VIOLATED ${property}:`, 'm'))
-    t.comment(/^VIOLATED .*/m.exec(output)?.[0] ?? '')
+t.test('every history holds without a mutant', { timeout: 300_000 }, async (t) => {
+  const { code, output } = await runSearch(Object.values(mutants).flatMap(({ history }) => ['--replay', history]))
+  t.equal(code, 0, 'no property is violated', { violations: output.match(/^VIOLATED .*/gm) })
+})
+
+for (const [bug, { history, property, ...mutation }] of Object.entries(mutants))
+  t.test(`the release check fails if ${bug}`, { timeout: 300_000 }, async (t) => {
+    const { output } = await runSearch(['--replay', history], mutantArguments(mutation))
+    t.match(/^(VIOLATED|HOLDS) .*/m.exec(output)?.[0] ?? output, new RegExp(`^VIOLATED ${property}:`))
   })

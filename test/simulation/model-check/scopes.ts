@@ -5,6 +5,7 @@
  * `lose` makes a host unresponsive, `away` only its Docker engine, and `back` ends either. `elect` changes the leader.
  * `leave` announces a shutdown, and then loses the host.
  */
+import { minimumLevel } from '../../../lib/base/version.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { ServiceShape } from '../../unit/control/orchestrator/bench-cluster.js'
 
@@ -114,5 +115,5 @@ export const scopes: Readonly<Record<string, Scope>> = {
     deepActions: [...few, 'crash', 'away'],
   },
   'slow-stop': { shape: { replicas: 2, update: stopFirst, task: { stopGraceMs: 900_000 } }, stopMs: 700_000, actions: few },
-  upgrade: { shape: { replicas: 2, update: stopFirst }, level: 8, actions: [...few, 'crash', 'upgrade'] },
+  upgrade: { shape: { replicas: 2, update: stopFirst }, level: minimumLevel, actions: [...few, 'crash', 'upgrade'] },
 }

@@ -84,7 +84,7 @@ export class State {
   constructor(scope: Scope) {
     const { nodes = 3, level = ownSoftware.level, shape } = scope
     const cluster = new BenchCluster({ level })
-    for (let at = 1; at <= nodes; at++) cluster.node(`n${at}`, { supports: ownSoftware.level, drivers: ['process', 'docker'] })
+    for (let at = 1; at <= nodes; at++) cluster.node(`n${at}`, { drivers: ['process', 'docker'] })
     if (scope.isRouted) createRouted(cluster, 'net', '10.192.0.0/20')
     for (const { id } of scope.isRouted ? [...cluster.tables.nodes()] : []) report(cluster, id)
     this.scope = scope

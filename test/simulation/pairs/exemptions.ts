@@ -92,6 +92,7 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'releases.stage',
     'releases.warn',
     'stacks.prepareImages',
+    'stacks.recordBuild',
   ],
   'They explicitly delete what the invariants protect.': [
     'namespaces.remove',

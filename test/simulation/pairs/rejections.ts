@@ -85,8 +85,8 @@ export const expectedRejections: readonly ExpectedRejection[] = [
   },
   {
     reason: 'TASKS_EXHAUSTED',
-    commands: ['roll back across a migration', 'deploy a broken migration'],
-    when: 'the migration is broken, or rejects the newer schema',
+    commands: ['deploy a broken migration'],
+    when: 'the migration is broken',
     applies: () => true,
   },
   {

@@ -8,17 +8,15 @@
  * 2. The marker is visible, or its task waits, or a report names it. The printed command recovers it.
  * 3. The planned fate and the actual fate agree.
  * 4. A snapshot or a backup contains the marker, or names its location.
- * 5. Nothing is deleted that a 0.7.0 cluster keeps.
- * 6. A binding that does not tie its task to the node delays no failover.
- * 7. Retired volumes are listed with their size and expiry, and a purge leaves no marker in a volume.
- * 8. All managers compute the same tables. `protocol/store/replay` checks that for the logs of earlier releases.
+ * 5. A binding that does not tie its task to the node delays no failover.
+ * 6. Retired volumes are listed with their size and expiry, and a purge leaves no marker in a volume.
+ * 7. All managers compute the same tables. `protocol/store/replay` checks that for the logs of earlier releases.
  */
 
 import assert from 'node:assert/strict'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { hashText } from '../../../lib/base/hash.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { releaseLevel } from '../../../lib/base/version.js'
 import { omissionsOf } from '../../../lib/features/backup/leader/left-out.js'
 import { isSaved, savedBindings } from '../../../lib/features/backup/leader/plan.js'
 import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../../lib/model/data/fates.js'
@@ -32,16 +30,13 @@ import { examples, specOf } from './kinds.js'
 import { operations, type Scene } from './operations.js'
 import { DataSite, markerFile } from './site.js'
 
-/**
- * `old-worker`: the marker's host runs 0.7.0 in a cluster at the newest feature level. `election`: the leader is killed after the
- * operation.
- */
-export const variants = ['plain', 'election', 'compose', 'old-worker'] as const
+/** `election`: the leader is killed after the operation. */
+export const variants = ['plain', 'election', 'compose'] as const
 
 export interface Case {
   readonly kind: PlaceKind
   readonly operation: DataOperation
-  readonly variant: (typeof variants)[number] | 'old-cluster'
+  readonly variant: (typeof variants)[number]
 }
 
 export const allCases: readonly Case[] = placeKinds
@@ -61,13 +56,7 @@ const failoverMs = 20_000
 
 /** Rejects with the simulation's log if an invariant is violated. Only one case at a time may run in a process. */
 export async function check(testCase: Case): Promise<void> {
-  const isRetained = await runScenario(testCase, (scene) => runCheck(testCase, scene))
-  if (isRetained || testCase.variant !== 'plain') return
-  const wasRetained = await runScenario({ ...testCase, variant: 'old-cluster' }, async (scene) => {
-    await operations[testCase.operation](scene)
-    await scene.site.sleep(30_000)
-  })
-  assert(!wasRetained, 'invariant 5: a cluster of 0.7.0 keeps the token')
+  await runScenario(testCase, (scene) => runCheck(testCase, scene))
 }
 
 /**
@@ -75,8 +64,7 @@ export async function check(testCase: Case): Promise<void> {
  * Resolves with true if some volume or path still contains the marker afterwards.
  */
 export async function runScenario(testCase: Case, action: (scene: Scene) => Promise<void>): Promise<boolean> {
-  const hasFault =
-    testCase.variant === 'election' || testCase.variant === 'old-worker' || ['failover', 'reboot'].includes(testCase.operation)
+  const hasFault = testCase.variant === 'election' || ['failover', 'reboot'].includes(testCase.operation)
   // The seed comes from the case's name. Engine operations take a quarter of their usual time, and Raft ticks faster in cases
   // with a fault.
   const site = new DataSite(hashText(nameOf(testCase)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
@@ -92,17 +80,9 @@ export async function runScenario(testCase: Case, action: (scene: Scene) => Prom
 
 async function setUp(site: DataSite, { kind, operation, variant }: Case): Promise<Scene> {
   const admin = site.terminal.cluster
-  for (const host of site.hosts) if (variant === 'old-cluster') host.release = 'last'
   for (const host of site.hosts) host.startPeer()
   await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
   const owner = site.host('h1')
-  if (variant === 'old-worker') {
-    await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === releaseLevel)
-    // Restart the host's peer on the older release. `stopPeer` resolves with the function that lets it start again.
-    owner.release = 'last'
-    ;(await owner.stopPeer('keep-tasks'))()
-    await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
-  }
   // The election must be the only fault, so the leader that is killed must not be the marker's host.
   if (variant === 'election' && site.leader === owner) {
     const allow = await owner.stopPeer('keep-tasks')
@@ -130,7 +110,7 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   const { site, cluster, host, container } = scene
   const plan = await cluster.volumes.plan(operation, { services: ['db'] })
   const planned = plan.find(({ slot }) => slot === container.slot)?.fate ?? 'kept'
-  if (variant !== 'old-worker') assert.equal(planned, fateOf({ kind }, operation), 'invariant 3: the plan follows the table')
+  assert.equal(planned, fateOf({ kind }, operation), 'invariant 3: the plan follows the table')
   if (operation === 'snapshot' || operation === 'backup') return await checkCopy(scene, operation, planned)
   const startMs = site.time.nowMs
   const result = await operations[operation](scene).catch((error: unknown) => {
@@ -144,10 +124,9 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   const isReplaced = () => site.running().some((each) => each.container !== container)
   const hasFailedOver = await site.within(failoverMs, isReplaced)
   if (operation === 'failover' && planned !== 'waits')
-    assert(hasFailedOver, `invariant 6: no task runs ${site.time.nowMs - startMs} ms after the host's death`)
+    assert(hasFailedOver, `invariant 5: no task runs ${site.time.nowMs - startMs} ms after the host's death`)
   await site.sleep(10_000)
   const isIdle = site.running().length === 0 && !['remove', 'purge'].includes(operation)
-  // A task may wait for an old worker that has deleted its volume.
   const isWaiting = result instanceof Error || (isIdle && site.holders().length > 0)
   const seenOn = site.seenOn()
   // A drain, reboot or failover has returned the function that brings the host back.
@@ -167,14 +146,14 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
       sorted,
     )
   })
-  assert.equal(new Set(tables).size, 1, 'invariant 8')
+  assert.equal(new Set(tables).size, 1, 'invariant 7')
 }
 
 async function actualFate({ site, cluster, host }: Scene, operation: DataOperation, seenOn: Host | undefined): Promise<Fate> {
   if (seenOn !== undefined) return seenOn === host ? 'kept' : 'moved'
   if (site.holders().length === 0) return 'erased'
   const retired = operation === 'purge' ? [] : (await cluster.volumes.copies({ retired: true })).items
-  for (const { sizeBytes } of retired) assert(sizeBytes > 0, 'invariant 7: a retired volume is measured')
+  for (const { sizeBytes } of retired) assert(sizeBytes > 0, 'invariant 6: a retired volume is measured')
   if (retired.some(({ expiresAt }) => expiresAt !== undefined)) return 'retired'
   return retired.length === 0 && ['remove', 'scale-down', 'purge'].includes(operation) ? 'kept' : 'named'
 }

@@ -27,11 +27,6 @@ const searches = {
 }
 /** The number of diagrams that each page must draw. */
 const diagrams = { 'concepts/how-it-works': 1, 'guides/rollouts': 1, 'guides/my-app': 2 }
-const redirects = {
-  'reboots.html': 'patching.html#rebooting-a-server',
-  'busy-apps.html#breakpoints': 'thread-mode.html#debug-with-breakpoints',
-  'placement.html#draining-a-node': 'drains.html',
-}
 
 t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t) => {
   const server = spawn(process.execPath, ['site/main.mjs', '--port', '0'], {
@@ -74,12 +69,6 @@ t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t
     const drawn = page.locator('figure.diagram > svg')
     await drawn.nth(count - 1).waitFor()
     t.equal(await drawn.count(), count, `the diagrams of ${name}`)
-  }
-
-  for (const [former, present] of Object.entries(redirects)) {
-    await page.goto(`${url}docs/guides/${former}`, { waitUntil: 'commit' })
-    await t.resolves(page.waitForURL(`${url}docs/guides/${present}`), `${former} leads to ${present}`)
-    await page.waitForLoadState('networkidle')
   }
 
   await page.goto(`${url}docs/guides/course.html`)

@@ -66,7 +66,7 @@ t.test('two windows converge through a kill and a rolling deploy', { ...slow, sk
 
   const browser = await launchBrowser()
   t.teardown(() => browser.close())
-  const apps = await Promise.all([0, 1, 2].map((instance) => start(instance, { FIRST_DEPLOY: '1' })))
+  const apps = await Promise.all([0, 1, 2].map((instance) => start(instance)))
   t.equal(await textAt(0), '', 'the first instance opens the document')
   const windows = await Promise.all([1, 2].map(async (instance) => (await openPage(browser, urlOf(instance, '/notes'))).page))
   const texts = () => Promise.all(windows.map((page) => page.inputValue('textarea')))

@@ -36,6 +36,13 @@ t.test(
       const { url } = JSON.parse(await readFile(join(machine.dir, 'control.json'), 'utf8')) as { url: string }
       return await connect(url)
     }
+    const allVote = () =>
+      until('all three vote', async () => {
+        await using cluster = await connectFrom(first)
+        const { items } = await cluster.nodes.list({ deadlineMs: 2_000 }).catch(() => ({ items: [] }))
+        return items.filter(({ raft }) => raft === 'leader' || raft === 'voter').length === 3
+      })
+    await allVote()
     const moved = new Map<string, string>()
     for (const { number, name } of others) {
       const old = network.listen(number).replace(/:.*/, '')
@@ -54,6 +61,8 @@ t.test(
       const members = await readFile(join(first.dir, 'members'))
       return [...moved.values()].every((address) => members.includes(address))
     })
+    // A manager may have lost its vote while it was out of reach.
+    await allVote()
     await machines.kill(first)
     for (const machine of others) {
       await until(`${machine.name} serves`, async () => {

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { releaseLevel, releaseVersion } from '../../../lib/base/version.js'
+import { firstReleaseOf, minimumLevel, releaseLevel, releaseVersion } from '../../../lib/base/version.js'
 import { findLevel, holdLabel, oldManagerRejection, ownSoftware } from '../../../lib/model/level.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 import { levelRejection } from '../../../lib/protocol/store/level-reached.js'
@@ -39,13 +39,16 @@ t.test('the level rises when all managers support it; otherwise the blocking man
 })
 
 t.test('an operation that an old manager lacks is refused, and the error names that manager', async (t) => {
-  const restart = { op: 'service.restart', id: 'service00001', tasks: 'all' } as const
-  // The arguments are the cluster's record (undefined means level 1), its nodes, and the operations to check.
-  const old = levelRejection(undefined, [manager('m2', { description })], [restart])
-  t.match(old, { isPassing: false, error: { code: 'ERR_SKEIN_PRECONDITION', message: /m2 \(0\.1\.0\)/ } })
-  t.match(levelRejection(undefined, [manager('m2', { description: undefined })], [restart]), { isPassing: true })
-  t.equal(levelRejection(undefined, [], [{ op: 'service.remove', id: 'service00001' }]), undefined)
-  // A manager that supports only level 1 is refused by a cluster at level 2.
-  t.match(oldManagerRejection({ level: 2 } as never, 1), { code: 'ERR_SKEIN_WIRE_VERSION', message: /start it with the release/ })
-  t.equal(oldManagerRejection(undefined, 1), undefined)
+  const cluster = { level: minimumLevel } as never
+  const needed = [{ what: 'a new operation', level: releaseLevel }]
+  const software = { version: firstReleaseOf(minimumLevel), level: minimumLevel }
+  const old = levelRejection(cluster, [manager('m2', { description: { ...description, software } })], needed)
+  t.match(old, { isPassing: false, error: { code: 'ERR_SKEIN_PRECONDITION', message: `m2 (${software.version})` } })
+  t.match(levelRejection(cluster, [manager('m2', { description: undefined })], needed), { isPassing: true })
+  t.equal(levelRejection(cluster, [], [{ op: 'service.restart', id: 'service00001', tasks: 'all' }]), undefined)
+  t.match(oldManagerRejection({ level: releaseLevel } as never, minimumLevel), {
+    code: 'ERR_SKEIN_WIRE_VERSION',
+    message: /start it with the release/,
+  })
+  t.equal(oldManagerRejection(cluster, minimumLevel), undefined)
 })

@@ -1,22 +1,14 @@
 /**
  * Test fixtures for scheduling services with volumes. `BenchCluster` has the leader's real store and scheduler, but its nodes are
- * only records. `level` is the cluster's feature level, the protocol version that decides which features are enabled.
+ * only records.
  */
-import assert from 'node:assert/strict'
+import { releaseLevel } from '../../../lib/base/version.js'
 import type { Mount } from '../../../lib/model/data/mount.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
-export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: string[] } {
-  const cluster = new BenchCluster()
-  const nodes = cluster.nodes(3, { drivers: ['docker'] })
-  // Make each node report a release that supports the level.
-  for (const { id, description } of [...cluster.tables.nodes()]) {
-    assert(description)
-    const software = { version: '0.5.0', level: Math.max(5, level) }
-    cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
-  }
-  cluster.apply({ op: 'cluster.level', level })
-  return { cluster, nodes }
+export function clusterOfThree(level = releaseLevel): { cluster: BenchCluster; nodes: string[] } {
+  const cluster = new BenchCluster({ level })
+  return { cluster, nodes: cluster.nodes(3, { drivers: ['docker'] }) }
 }
 
 /**

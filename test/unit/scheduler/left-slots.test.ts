@@ -1,7 +1,7 @@
 /**
  * A scale-down can leave a service's only replica in slot 2 (`db.2`). Host paths, and volumes named after the slot, hold separate
- * data for each slot. Tests that slot 2's data is found again by a redeploy, which needs feature level (protocol version) 6, and
- * by other services.
+ * data for each slot. Tests that slot 2's data is found again by a redeploy and by
+ * other services.
  *
  * The cluster is simulated: `observe` reports a task's state, and `settleWithin` runs the planners for up to a minute of
  * simulated time. `mounting(replicas, sources)` is a service that mounts these host paths or volumes.
@@ -11,19 +11,18 @@ import t from 'tap'
 import { clusterOfThree, mounting } from './data-cluster.js'
 
 /**
- * The feature level, the mount's source, and the slot that runs after each of three redeploys. The replica is in slot 2 before
+ * The mount's source, and the slot that runs after each of three redeploys. The replica is in slot 2 before
  * the first, and is moved back to slot 1 before the third. A volume that all slots share gives no reason to return to slot 2.
  */
 const cases = [
-  [6, '/d', [2, 2, 1]],
-  [6, 'db-{{.Task.Slot}}', [2, 2, 1]],
-  [6, 'shared', [1, 1, 1]],
-  [5, '/d', [1, 1, 1]],
+  ['/d', [2, 2, 1]],
+  ['db-{{.Task.Slot}}', [2, 2, 1]],
+  ['shared', [1, 1, 1]],
 ] as const
 
-for (const [level, source, expected] of cases)
-  t.test(`at level ${level}, a service with ${source} that is removed in slot 2 returns in slot ${expected[0]}`, async (t) => {
-    const { cluster } = clusterOfThree(level)
+for (const [source, expected] of cases)
+  t.test(`a service with ${source} that is removed in slot 2 returns in slot ${expected[0]}`, async (t) => {
+    const { cluster } = clusterOfThree()
     let id = cluster.service('db', mounting(1, [source]))
     // Scales up to 2, fails the task in `slot`, and scales down again, which removes that slot.
     const scaleAway = (slot: number): void => {
@@ -54,7 +53,7 @@ for (const [level, source, expected] of cases)
 
 for (const gone of [1, 2])
   t.test(`after slot ${gone} is scaled away, another service finds the directory of the slot that runs`, async (t) => {
-    const { cluster } = clusterOfThree(6)
+    const { cluster } = clusterOfThree()
     const id = cluster.service('db', mounting(2, ['/d']))
     cluster.settleWithin()
     const task = cluster.inSlot(id, gone).at(-1)

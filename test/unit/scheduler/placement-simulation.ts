@@ -12,7 +12,7 @@ import { planPlacement } from './plan-placement.js'
 export class PlacementSimulation extends BenchCluster {
   /** Each argument adds a node: a name, or a name with its resources and labels. */
   constructor(...nodes: readonly (string | readonly [string, NodeShape])[]) {
-    super({ level: releaseLevel })
+    super()
     for (const each of nodes) this.join(...((typeof each === 'string' ? [each] : each) as [string]))
   }
 

@@ -79,7 +79,7 @@ t.test('a follower waits for its service, stays through its crash and its update
   t.equal(sim.where('web'), 'c c')
   sim.put('cache')
   const node = sim.tables.nodeByName('c')!
-  sim.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(sim.tables, node, undefined, undefined))
+  sim.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(node, undefined, undefined))
   sim.pause(60_000)
   t.same([sim.where('cache'), sim.where('web')], ['a', 'a a'])
 })

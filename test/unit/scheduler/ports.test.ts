@@ -3,7 +3,6 @@
  * and `settleWithin` runs them for up to a minute of simulated time.
  */
 import t from 'tap'
-import { ownSoftware } from '../../../lib/model/level.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { pendingReasonOf, summaryOf } from '../../../lib/scheduler/index.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
@@ -11,14 +10,12 @@ import { description } from '../protocol/store/harness.js'
 import { planPlacement } from './plan-placement.js'
 
 /**
- * Two nodes in a cluster whose feature level (protocol version) allows ports. The tasks are plain processes, so even the target
- * of `8080:80` is a port of the host.
+ * Two nodes. The tasks are plain processes, so even the target of `8080:80` is a port of the host.
  */
 function twoNodes(): BenchCluster {
   const cluster = new BenchCluster()
-  cluster.apply({ op: 'cluster.level', level: 3 })
   for (const id of cluster.nodes(2))
-    cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software: ownSoftware } })
+    cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: description })
   return cluster
 }
 

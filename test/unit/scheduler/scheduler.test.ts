@@ -3,9 +3,11 @@
  * of one service version. `BenchCluster` simulates a cluster with the real store: `observe` reports a task's state, and ids are
  * names padded with zeros.
  */
+
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
+import { minimumLevel } from '../../../lib/base/version.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { describeReason, groupKeyOf, type PlacementReport, summaryOf } from '../../../lib/scheduler/index.js'
@@ -297,13 +299,15 @@ t.test('in any cluster, placement respects capacity and constraints and places a
 
 t.test('a task goes to a node whose release supports it', async (t) => {
   const cluster = new BenchCluster()
-  const [, current] = cluster.nodes(2) as [string, string]
-  const { description } = cluster.tables.node(current) ?? {}
-  assert(description)
-  const software = { version: '0.2.0', level: 2 }
-  cluster.apply({ op: 'node.status', id: current, state: 'ready', message: '', description: { ...description, software } })
-  // Templates need feature level (protocol version) 2, which only the node `current` supports.
-  const task = { command: ['true'], env: { NAME: 'web-{{.Task.Slot}}' } }
+  cluster.node('n0', { supports: minimumLevel })
+  const current = cluster.node('n1')
+  const task = { command: ['true'] }
+  // A field that the table of fields does not list counts as new in this release.
+  const storedSpec = cluster.tables.spec.bind(cluster.tables)
+  cluster.tables.spec = (...args) => {
+    const spec = storedSpec(...args)
+    return spec && { ...spec, task: { ...spec.task, unlisted: true } }
+  }
   const web = pending(cluster, 'web', { replicas: 2, task })
   place(cluster)
   t.same(perNode(cluster.tasks(web)), { [current]: 2 })
@@ -311,4 +315,12 @@ t.test('a task goes to a node whose release supports it', async (t) => {
   pending(cluster, 'late', { task })
   const report = [...place(cluster).values()].at(-1)
   t.match(summaryOf(report as PlacementReport), /1 node runs a release that does not understand this task; upgrade n0/)
+})
+
+t.test('the release in an old record of a node keeps no task away from it', async (t) => {
+  const cluster = new BenchCluster()
+  const node = cluster.node('n0', { supports: 1 })
+  const web = pending(cluster, 'web', { task: { command: ['true'], env: { NAME: 'web-{{.Task.Slot}}' } } })
+  place(cluster)
+  t.same(perNode(cluster.tasks(web)), { [node]: 1 })
 })

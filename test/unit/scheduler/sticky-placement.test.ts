@@ -3,7 +3,9 @@
  * The cluster is simulated: `observe` reports a task's state, and `settle` runs the planners and moves tasks to their desired
  * states.
  */
+
 import t from 'tap'
+import { releaseLevel } from '../../../lib/base/version.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { manyFailuresThreshold } from '../../../lib/scheduler/rank.js'
 import { placementSteps } from '../../../lib/scheduler/scheduler.js'
@@ -18,9 +20,9 @@ const shapeOf = (image: string, more: object = {}): ServiceShape => ({
 
 /**
  * A database on a node (`owner`) that also runs other tasks, so that spreading alone would move it. The operation
- * `service.imageVolumes` records that its image has a VOLUME, which needs feature level (protocol version) 5.
+ * `service.imageVolumes` records that its image has a VOLUME.
  */
-function database({ level = 5, hasVolume = true, task = {} } = {}) {
+function database({ level = releaseLevel, hasVolume = true, task = {} } = {}) {
   const { cluster } = clusterOfThree(level)
   const db = cluster.service('db', shapeOf('db:1', task))
   cluster.settle()
@@ -55,7 +57,7 @@ t.test('a crashed task with an image volume restarts on its node, until it has f
 })
 
 t.test('a rejection while the Docker engine is down moves no other slot away from its data', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', { ...shapeOf('db:1'), replicas: 6 })
   cluster.settle()
   cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
@@ -91,7 +93,7 @@ t.test('an updated task stays on its node, even if it needs the capacity of its 
 t.test('a published port makes an update start-first only without an image volume', async (t) => {
   const published = (image: string): ServiceShape => ({ ...shapeOf(image), ports: [{ target: 5432, published: 5432 }] })
   for (const hasVolume of [true, false]) {
-    const { cluster } = clusterOfThree(5)
+    const { cluster } = clusterOfThree()
     const db = cluster.service('db', published('db:1'))
     if (hasVolume) cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
     cluster.settle()
@@ -129,7 +131,7 @@ t.test('an image volume holds no task on a node that is down or no longer suits'
 t.test('a single container that started below feature level 5 also stays on its node', async (t) => {
   // Below level 5, image volumes are not recorded, so the container may have one.
   const { cluster, owner, node, crash } = database({ level: 4, hasVolume: false })
-  cluster.apply({ op: 'cluster.level', level: 5 })
+  cluster.apply({ op: 'cluster.level', level: releaseLevel })
   crash()
   t.equal(node(), owner)
 })
@@ -166,7 +168,7 @@ const hindrances: Record<string, (world: ReturnType<typeof database>) => () => v
 
 for (const [name, hinder] of Object.entries(hindrances)) {
   t.test(`a task stays with its image volume if ${name} during a pass of the scheduler`, async (t) => {
-    const world = database({ level: 7, task: { resources: { reserve: { cpus: 6 } } } })
+    const world = database({ task: { resources: { reserve: { cpus: 6 } } } })
     const { cluster, db, owner } = world
     // The pass places this service's replacement before the database's.
     const app = cluster.service('app', shapeOf('app:1'))

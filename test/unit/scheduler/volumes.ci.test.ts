@@ -2,13 +2,15 @@
  * Tests that tasks are scheduled on the node that has their data. A binding records which node has a volume or a bind-mounted
  * path.
  *
- * `clusterOfThree(featureLevel)` simulates a cluster, in which `settle` runs the planners and moves tasks to their desired
+ * `clusterOfThree` simulates a cluster, in which `settle` runs the planners and moves tasks to their desired
  * states. `shape(replicas, sources)` is a service with mounts: a source with a leading slash is a host path, and any other is a
  * volume.
  */
+
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
+import { releaseLevel } from '../../../lib/base/version.js'
 import { startGateOf } from '../../../lib/control/orchestrator/index.js'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -116,7 +118,7 @@ t.test('bindings and registry credentials are included in snapshots and backups'
 const nodesOf = (cluster: BenchCluster, service: string) => cluster.running(service).map(({ node }) => node)
 
 t.test('a writable created path binds each slot, and replicas stay spread', async (t) => {
-  // From feature level 5, a writable host path that skein creates gets a binding for each replica (slot), named
+  // A writable host path that skein creates gets a binding for each replica (slot), named
   // PATH@SERVICE.SLOT. `shared` declares that every node has the same data.
   const cases: readonly (readonly [ServiceShape, bindings: number])[] = [
     [shape(3, ['/srv/data']), 3],
@@ -126,36 +128,34 @@ t.test('a writable created path binds each slot, and replicas stay spread', asyn
     [{ ...shape(3, ['/srv/data']), mode: 'global' }, 0],
   ]
   for (const [spec, bindings] of cases) {
-    const { cluster } = clusterOfThree(5)
+    const { cluster } = clusterOfThree()
     const db = cluster.service('db', spec)
     cluster.settle()
     t.same([new Set(nodesOf(cluster, db)).size, [...cluster.tables.volumes()].length], [3, bindings])
   }
 })
 
-for (const level of [4, 5]) {
-  t.test(`at level ${level} a slot with a path waits for its node`, async (t) => {
-    const { cluster } = clusterOfThree(level)
-    const db = cluster.service('db', shape(1, ['/srv/data']))
-    cluster.settle()
-    const [owner = ''] = nodesOf(cluster, db)
-    cluster.nodeState(owner, 'down')
-    cluster.settleWithin(20_000)
-    t.match(pendingReason(cluster, cluster.tasks(db).at(-1) as Task), /lack the directory \/srv\/data, which is on n/)
-    t.equal([...cluster.tables.volumes()].length, level - 4, 'an older manager would store no binding')
-    cluster.nodeState(owner, 'ready')
-    cluster.settleWithin(20_000)
-    t.same(nodesOf(cluster, db), [owner])
-  })
-}
+t.test('a slot with a path waits for its node', async (t) => {
+  const { cluster } = clusterOfThree()
+  const db = cluster.service('db', shape(1, ['/srv/data']))
+  cluster.settle()
+  const [owner = ''] = nodesOf(cluster, db)
+  cluster.nodeState(owner, 'down')
+  cluster.settleWithin(20_000)
+  t.match(pendingReason(cluster, cluster.tasks(db).at(-1) as Task), /lack the directory \/srv\/data, which is on n/)
+  t.equal([...cluster.tables.volumes()].length, 1)
+  cluster.nodeState(owner, 'ready')
+  cluster.settleWithin(20_000)
+  t.same(nodesOf(cluster, db), [owner])
+})
 
-t.test('reaching feature level 5 binds paths to the nodes of their tasks, keeps other bindings, and moves nothing', async (t) => {
+t.test('an upgrade from level 4 binds paths to the nodes of their tasks, keeps other bindings, and moves nothing', async (t) => {
   const { cluster } = clusterOfThree(4)
   const web = cluster.service('web', shape(3, ['/srv/logs']))
   cluster.service('db', shape(1, ['data']))
   cluster.settle()
   const [tasks, data] = [[...cluster.tables.tasks()], cluster.tables.volume('data')]
-  cluster.apply({ op: 'cluster.level', level: 5 })
+  cluster.apply({ op: 'cluster.level', level: releaseLevel })
   cluster.settleWithin(20_000)
   t.strictSame([[...cluster.tables.tasks()], cluster.tables.volume('data')], [tasks, data])
   t.same(
@@ -165,7 +165,7 @@ t.test('reaching feature level 5 binds paths to the nodes of their tasks, keeps 
 })
 
 t.test('a service follows the path of another, unless its constraints exclude that node', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['/srv/data']))
   cluster.settle()
   const backup = cluster.service('backup', shape(1, ['/srv/data/'], { readOnly: true }))
@@ -179,7 +179,7 @@ t.test('a service follows the path of another, unless its constraints exclude th
 t.test('services that are created together all start, however they share volumes', async (t) => {
   const sources = fc.subarray(['aa', 'bb', 'cc', 'dd-1', 'dd-2', 'dd-{{.Task.Slot}}', '/srv/x'], { minLength: 1, maxLength: 3 })
   const property = fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), sources), { maxLength: 4 }), (specs) => {
-    const { cluster } = clusterOfThree(5)
+    const { cluster } = clusterOfThree()
     const ids = specs.map(([replicas, names], index) => cluster.service(`s${index}`, shape(replicas, names)))
     cluster.settleWithin(20_000)
     assert.deepEqual(
@@ -191,7 +191,7 @@ t.test('services that are created together all start, however they share volumes
 })
 
 t.test('a path counts as data only once its container has started', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['/srv/data']))
   cluster.plan()
   for (const state of ['starting', 'failed'] as const) cluster.observe(cluster.tasks(db)[0] as Task, state)
@@ -199,7 +199,7 @@ t.test('a path counts as data only once its container has started', async (t) =>
 })
 
 t.test('a task waits for its data as long as it takes, and fails no rollout', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['data']))
   cluster.settle()
   cluster.update(db, shape(1, ['data', 'more']))
@@ -215,7 +215,7 @@ t.test('a task waits for its data as long as it takes, and fails no rollout', as
 })
 
 t.test('a rollout that waits for the node with the data names that node', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['data']))
   cluster.settle()
   cluster.apply({ op: 'node.status', id: cluster.running(db)[0]?.node ?? '', state: 'down', message: '' })
@@ -228,7 +228,7 @@ t.test('a rollout that waits for the node with the data names that node', async 
 })
 
 t.test('a service behind a dependency that waits for its data is stuck, and gives the reason', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['data']))
   const web = cluster.service('web', { ...shape(1, []), dependsOn: [{ service: 'db' }] })
   cluster.plan()
@@ -239,7 +239,7 @@ t.test('a service behind a dependency that waits for its data is stuck, and give
 })
 
 t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['data']))
   cluster.settle()
   const [node = ''] = nodesOf(cluster, db)
@@ -269,8 +269,8 @@ t.test('through any outages, no volume is ever used on two nodes', async (t) => 
     minLength: 1,
     maxLength: 5,
   })
-  const property = fc.property(services, outages, fc.constantFrom(3, 5), (specs, changes, level) => {
-    const { cluster, nodes } = clusterOfThree(level)
+  const property = fc.property(services, outages, (specs, changes) => {
+    const { cluster, nodes } = clusterOfThree()
     for (const [index, [replicas, names]] of specs.entries()) cluster.service(`s${index}`, shape(replicas, names))
     const usedOn = new Map<string, string>()
     for (const [node, state] of changes) {

@@ -125,7 +125,8 @@ t.test('a load that hangs gets no more callers after 10 s', async (t) => {
 })
 
 t.test('a leader that is cut off serves no old value, and acknowledges no write', async (t) => {
-  const testCluster = await startCluster(t)
+  // A second change of leader, as when the voters shrink, would empty the cache again.
+  const testCluster = await startCluster(t, { options: { managers: 3 } })
   const old = await leaderOf(testCluster)
   const others = testCluster.managers.filter((each) => each !== old)
   const [cutOff, cache] = [createCache(old.peer, 'c'), createCache((others[0] as TestNode).peer, 'c')]

@@ -7,8 +7,8 @@ import { cpSync } from 'node:fs'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
-import { makeFoundingToken, type Peer, type StateMachine } from '../../../lib/index.js'
-import { connect, createPeer, eventually, freePorts, freshDir, type Teardown } from '../support.js'
+import type { Peer, StateMachine } from '../../../lib/index.js'
+import { connect, createPeer, eventually, freePorts, freshDir, newToken, type Teardown } from '../support.js'
 
 const json = {
   encode: (value: number) => Buffer.from(JSON.stringify(value)),
@@ -60,7 +60,7 @@ class Till implements StateMachine<number, number, null, number> {
  */
 async function deployment(t: Teardown, codes: readonly (AppRelease | undefined)[]) {
   const seeds = (await freePorts(codes.length)).map((port) => `127.0.0.1:${port}`)
-  const join = `skein://${makeFoundingToken()}@${seeds.join(',')}`
+  const join = `skein://${newToken()}@${seeds.join(',')}`
   const dirs = codes.map(() => freshDir(t))
   const errors: string[] = []
   const logger = { ...silentLogger, error: (_: object, message: string) => void errors.push(message) }

@@ -52,7 +52,7 @@ t.test('a removal strands no service without force', async (t) => {
 })
 
 t.test('a removal keeps the quorum, even with force', async (t) => {
-  const { client, managers } = await startCluster(t)
+  const { client, managers } = await startCluster(t, { options: { managers: 'all' } })
   t.equal(await checkResultOf(client, ['m2', 'm3']), '')
   await managers[2]?.stop()
   await eventually('m3 is down', async () => (await client.nodes.get('m3')).state === 'down')

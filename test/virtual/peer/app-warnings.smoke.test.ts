@@ -5,10 +5,10 @@
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
-import { makeFoundingToken, type Peer, type PeerOptions } from '../../../lib/index.js'
+import type { Peer, PeerOptions } from '../../../lib/index.js'
 import { inMemoryLabel } from '../../../lib/model/nodes/in-memory.js'
 import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from '../support.js'
+import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer } from '../support.js'
 
 async function startRecordingWarnings(t: Test, options: PeerOptions = {}) {
   const lines: string[] = []
@@ -45,7 +45,7 @@ t.test('a lone bootstrap warns only in production, and with a directory only onc
 for (const hasDir of [false, true])
   t.test(`a handover to a manager ${hasDir ? 'with a directory is quiet' : 'without a directory warns'}`, async (t) => {
     const at = (await freePorts(2)).map((port) => `127.0.0.1:${port}`)
-    const join = `skein://${makeFoundingToken()}@${at.join()}`
+    const join = `skein://${newToken()}@${at.join()}`
     const old = await startPeer(t, { join, listen: at[0], dir: freshDir(t), expect: 1 })
     const { peer, lines } = await startRecordingWarnings(t, { join, listen: at[1], dir: hasDir ? freshDir(t) : undefined })
     t.equal(await isInMemory(peer), false)

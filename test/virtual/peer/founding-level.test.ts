@@ -1,17 +1,14 @@
 /**
- * The feature level numbers the set of features that all managers support. A cluster that several managers bootstrap together
- * (`expect: 3`) starts at level 1, and the level rises once all of them have registered. Tests that calls which need a higher
- * level still succeed right after startup.
+ * A cluster that several managers bootstrap together (`expect: 3`) starts at the minimum feature level, because one of them may run
+ * the last release. The level rises once all of them have registered.
  */
 import t from 'tap'
-import { makeFoundingToken } from '../../../lib/index.js'
-import { freePorts, freshDir, startPeer } from '../support.js'
+import { releaseLevel } from '../../../lib/base/version.js'
+import { eventually, freePorts, freshDir, newToken, startPeer } from '../support.js'
 
-// A cluster that several managers bootstrap together starts at feature level 1, and the level rises once all of them have
-// registered. Calls that need a higher level must still succeed right after startup.
-t.test('each bootstrapping manager can use features of a higher feature level straight away', async (t) => {
+t.test('bootstrapping managers can be used at once, and then reach the newest level', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  const join = `skein://${makeFoundingToken()}@${addresses.join(',')}`
+  const join = `skein://${newToken()}@${addresses.join(',')}`
   const results = await Promise.all(
     addresses.map(async (listen) => {
       const peer = await startPeer(t, { join, expect: 3, listen, dir: freshDir(t) })
@@ -21,6 +18,7 @@ t.test('each bootstrapping manager can use features of a higher feature level st
         peer.locks.acquire('schema').then((lock) => lock.release().then(() => lock.fence)),
         peer.kv.put(peer.id, 'up', { ephemeral: true }),
       ])
+      await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
       return { count, id: service.id, fence }
     }),
   )

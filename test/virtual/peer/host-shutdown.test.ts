@@ -31,11 +31,13 @@ async function startSite(t: Test, name: 'm1' | 'w1') {
     },
   })
   const driver: RuntimeDriver = { ...inline, prepare: (...args) => pass(app.pullMs).then(() => inline.prepare(...args)) }
-  const cluster = await startCluster(t, { workers: Number(name === 'w1'), options: { drivers: [driver], keepTasks: true } })
+  const cluster = await startCluster(t, {
+    workers: Number(name === 'w1'),
+    options: { drivers: [driver], keepTasks: true, managers: 'all' },
+  })
   const { client, nodes } = cluster
   const [appNode, others] = [nodes.find((each) => each.name === name) as TestNode, nodes.filter((each) => each.name !== name)]
-  // Wait until the managers have enabled the features of level 7. Pausing the other nodes then places the task on `appNode`.
-  await eventually('feature level 7', async () => ((await client.clusterStatus()).level ?? 0) >= 7)
+  // Pausing the other nodes places the task on `appNode`.
   for (const each of others) await client.nodes.pause(each.name)
   await client.services.create({ name: 'web', task: { driver: 'inline', command: ['web'] } }, { wait: true })
   for (const each of others) await client.nodes.activate(each.name)

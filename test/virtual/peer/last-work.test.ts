@@ -4,9 +4,8 @@
  */
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
-import { type Client, makeFoundingToken, type Peer, type PeerOptions } from '../../../lib/index.js'
-import { holdLabel } from '../../../lib/model/level.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startCluster, startPeer } from '../support.js'
+import type { Client, Peer, PeerOptions } from '../../../lib/index.js'
+import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startCluster, startPeer } from '../support.js'
 
 function recordingLogger() {
   const [warnings, ignore] = [[] as string[], () => undefined]
@@ -16,7 +15,7 @@ function recordingLogger() {
 
 async function startThree(t: Test, more: PeerOptions = {}) {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  const join = `skein://${makeFoundingToken()}@${addresses.join()}`
+  const join = `skein://${newToken()}@${addresses.join()}`
   const options = addresses.map((listen) => ({ join, listen, dir: freshDir(t), expect: 3, ...more }))
   const start = () => Promise.all(options.map((each) => startPeer(t, each)))
   const peers = await start()
@@ -115,16 +114,6 @@ for (const [name, { work, logs, tookMs }] of Object.entries(mistakes))
       t.match(warnings.join('\n'), logs)
       t.equal(Math.floor((clock.now() - beganMs) / 1_000) * 1_000, tookMs)
     })
-
-t.test('below feature level 10, last work still runs', async (t) => {
-  const { peers } = await startThree(t, { labels: { [holdLabel]: '9' } })
-  const [first, second] = peers as [Peer, Peer]
-  await eventually('the level is 9', async () => (await first.clusterStatus()).level === 9)
-  first.onStop(() => first.kv.put('saved', 'yes'))
-  await pass(1_000)
-  await first.stop()
-  t.equal(await second.kv.getText('saved'), 'yes')
-})
 
 for (const [options, outcome] of [
   [{ timeoutMs: 10_000 }, 'finished'],

@@ -20,7 +20,7 @@ interface ThreeManagers {
 /** Starts three managers, and stops the third after `beforeStop`. The result's `dir` is that manager's data directory. */
 async function startThreeManagers(t: Teardown, beforeStop: (dir: string, m3: Peer) => Promise<Peer>): Promise<ThreeManagers> {
   const dir = freshDir(t)
-  const m1 = await startPeer(t, { name: 'm1' })
+  const m1 = await startPeer(t, { name: 'm1', managers: 3 })
   const invitation = await m1.invite('manager')
   await startPeer(t, { name: 'm2', join: invitation })
   const m3 = await startPeer(t, { name: 'm3', dir, join: invitation })

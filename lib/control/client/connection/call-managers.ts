@@ -25,7 +25,7 @@ export interface CallManagersOptions {
   readonly random: Random
   readonly signal: AbortSignal | undefined
   /** Called once with the reason if the request has not succeeded after a few seconds. */
-  waits?(reason: string): void
+  waits?(reason: string, error: unknown): void
 }
 
 /** When to explain the delay. A user may be waiting at a terminal. */
@@ -113,7 +113,8 @@ export async function callManagers<T>(options: CallManagersOptions, call: (link:
     if (errorsByAddress.size > 0 && !sawTransientError) throw combinedError(options, errorsByAddress)
     if (!isReported && clock.now() - beganMs >= reportAfterMs) {
       isReported = true
-      options.waits?.(messageOf(combinedError(options, errorsByAddress)))
+      const error = combinedError(options, errorsByAddress)
+      options.waits?.(messageOf(error), error)
     }
     if (clock.now() >= endMs) throw combinedError(options, errorsByAddress)
     await pause(clock, backoffMs(round, betweenMs, random), signal)

@@ -3,6 +3,7 @@
  * token holds a secret, and the digest of the cluster's root CA certificate, by which the caller verifies the manager.
  */
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { isLoopbackAddress } from '../../../base/host-port.js'
 import { makeId } from '../../../base/ids.js'
 import type { Random } from '../../../base/random.js'
 import { retry } from '../../../base/retry.js'
@@ -126,7 +127,9 @@ function noManager({ identity, remote }: Link, address?: string): SkeinError {
 /** Asks the peer for the managers' addresses. Returns an empty list on any failure. */
 export async function fetchManagerAddresses(link: Link): Promise<readonly string[]> {
   try {
-    return readManagersResponse(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, suggestedManagersMax)
+    const named = readManagersResponse(await link.call('join.managers', null, { deadlineMs: callMs }))
+    // Another host's loopback address would lead to this host.
+    return named.filter((each) => isLoopbackAddress(link.remote) || !isLoopbackAddress(each)).slice(0, suggestedManagersMax)
   } catch {
     return []
   }

@@ -1,6 +1,9 @@
 /**
  * A follower forwards a client's calls to the leader, which adds a network hop. After several slow calls, the client measures
  * both paths to find out whether a direct connection to the leader is faster.
+ *
+ * It measures by timing `queues.get`, because that is a small read which only the leader answers, and which every access key may
+ * make. The core thus calls a method of the queues feature, although it imports none of its code.
  */
 import type { Clock } from '../../../base/clock.js'
 import type { Link } from '../../../overlay/transport/index.js'
@@ -15,6 +18,8 @@ const slowCallsMin = 3
 /** The fastest of these reads counts, because load only adds time. */
 const samples = 3
 const readMs = 2_000
+/** The queue whose read is timed. It need not exist. */
+const probedQueue = 'distance'
 /** The pause doubles with each search for the same leader, so a path that keeps breaking is rarely tried. */
 const pauseMs = { first: 10_000, most: 600_000 }
 
@@ -88,10 +93,10 @@ export class LeaderShortcut {
     )
   }
 
-  /** Times a small read that only the leader answers, and that every key may make. Undefined if it fails. */
+  /** Times a read of `probedQueue`. Undefined if it fails. */
   async #timeOf(link: Link): Promise<number | undefined> {
     const { clock } = this.#deps
-    const envelope = callEnvelope({ queue: 'distance' }, { requestId: 'distance', deadlineMs: readMs }, 'direct')
+    const envelope = callEnvelope({ queue: probedQueue }, { requestId: 'distance', deadlineMs: readMs }, 'direct')
     let bestMs = Number.POSITIVE_INFINITY
     for (let sample = 0; sample < samples; sample++) {
       const beginMs = clock.now()

@@ -10,7 +10,6 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../../../base/retry.js'
-import { levelFor, supports } from '../../../model/capabilities.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
@@ -25,7 +24,7 @@ import {
   unknownOutcome,
 } from '../../../protocol/contract/control.js'
 import type { StreamCursor } from '../../../protocol/contract/define.js'
-import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
+import { callEnvelope, channelOf, streamEnvelope } from '../../../protocol/contract/envelope.js'
 import { WriteOrder } from './write-order.js'
 
 /** New calls no longer use a link: because its manager has failed, or because the leader responds faster. */
@@ -96,7 +95,6 @@ export class LinkCaller implements ControlCaller {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
-      rejectOldPeer(link, head)
       const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
@@ -204,7 +202,6 @@ export class LinkCaller implements ControlCaller {
       let link: Link | undefined
       try {
         link = await this.#deps.choice.link(10_000, signal)
-        rejectOldPeer(link, head)
         const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
         for await (const item of this.#read(link, method, envelope, signal, cursor)) {
           attempt = 0
@@ -269,13 +266,6 @@ export class LinkCaller implements ControlCaller {
       unobserve?.()
     }
   }
-}
-
-/** Release 0.1.0 would ignore the namespace, and act in `default`. */
-function rejectOldPeer({ version }: Link, { namespace }: StreamHead): void {
-  if (namespace === undefined || supports(version, 'namespaces') || isFoundInEveryRelease(namespace)) return
-  const message = `namespace ${namespace}: this needs feature level ${levelFor('namespaces')}, and the peer that was reached has level ${version}; upgrade it`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 /** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */

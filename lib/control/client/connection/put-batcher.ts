@@ -1,5 +1,4 @@
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
-import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { queueMicrotask, realTimers } from '../../../base/timers.js'
 import { batchedPutBytesMax, batchedPutsMax } from '../../../protocol/contract/apps/kv.js'
@@ -13,15 +12,12 @@ import {
   type UnaryMethod,
   unknownOutcome,
 } from '../../../protocol/contract/control.js'
-import { isInconclusive } from './link-caller.js'
 
 /**
  * The most batched puts in flight. Further puts are sent singly, so that the connection's limit on calls keeps one caller from
  * filling the leader's queue.
  */
 const batchedInFlightMax = 4 * batchedPutsMax
-/** How often to probe whether the leader supports `kv.puts`. It may have been upgraded since the last probe. */
-const pollEveryMs = 60_000
 
 /** The request id, the key and the value. */
 type GatheredPut = MethodParams<'kv.puts'>['puts'][number]
@@ -42,36 +38,29 @@ interface Waiting {
  */
 export class PutBatcher implements ControlCaller {
   readonly #caller: ControlCaller
-  readonly #clock: Pick<Clock, 'now'>
   /** The batch that is being collected, if any. */
   #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
   /** The number of puts that await a response, counted separately for batched and single puts. */
   #batchedInFlight = 0
   #singleInFlight = 0
-  #leaderSupportsBatches = false
-  #requestedMs = Number.NEGATIVE_INFINITY
   readonly stopping?: AbortSignal
 
-  constructor(caller: ControlCaller, clock: Pick<Clock, 'now'>) {
+  constructor(caller: ControlCaller) {
     this.#caller = caller
-    this.#clock = clock
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 
   call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const traits = traitsOf(method)
     const put = traits.effect === 'write' && traits.isPut ? plainPut(params as MethodParams<'kv.put'>, head) : undefined
-    if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
-      if (this.#mayBatch) return this.#add(put) as Promise<MethodResult<M>>
-      this.#probeSupportIfDue(head)
-    }
+    const fitsGroup = this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace
+    if (put !== undefined && fitsGroup && this.#mayBatch) return this.#add(put) as Promise<MethodResult<M>>
     this.#flush()
-    if (put !== undefined) {
-      this.#group = { head, puts: [] }
-      this.#flushSoon()
-      if (this.#mayBatch) return this.#add(put) as Promise<MethodResult<M>>
-    }
-    return put === undefined ? this.#caller.call(method, params, head) : (this.#sendAlone(put, head) as Promise<MethodResult<M>>)
+    if (put === undefined) return this.#caller.call(method, params, head)
+    if (!this.#mayBatch) return this.#sendAlone(put, head) as Promise<MethodResult<M>>
+    this.#group = { head, puts: [] }
+    this.#flushSoon()
+    return this.#add(put) as Promise<MethodResult<M>>
   }
 
   stream<M extends StreamMethod>(
@@ -85,20 +74,7 @@ export class PutBatcher implements ControlCaller {
   }
 
   get #mayBatch(): boolean {
-    return this.#leaderSupportsBatches && this.#batchedInFlight < batchedInFlightMax
-  }
-
-  /**
-   * Sends an empty batch to find out whether the leader's release supports `kv.puts`. Real puts would have to be resent after a
-   * rejection, and later calls would overtake them.
-   */
-  #probeSupportIfDue(head: CallHead): void {
-    if (this.#leaderSupportsBatches || this.#clock.now() < this.#requestedMs + pollEveryMs) return
-    this.#requestedMs = this.#clock.now()
-    this.#caller.call('kv.puts', { puts: [] }, head).then(
-      () => (this.#leaderSupportsBatches = true),
-      () => undefined, // puts go on travelling alone
-    )
+    return this.#batchedInFlight < batchedInFlightMax
   }
 
   #add([requestId, key, value]: GatheredPut): Promise<unknown> {
@@ -124,7 +100,6 @@ export class PutBatcher implements ControlCaller {
 
   /** Never rejects. */
   async #sendTogether(puts: readonly Waiting[], shared: SharedHead): Promise<void> {
-    const endMs = this.#clock.now() + shared.deadlineMs
     this.#batchedInFlight += puts.length
     try {
       const head = { ...shared, requestId: (puts[0] as Waiting).put[0] }
@@ -135,22 +110,11 @@ export class PutBatcher implements ControlCaller {
         else version.resolve(response)
       })
     } catch (error) {
-      const rest = { ...shared, deadlineMs: Math.max(1, endMs - this.#clock.now()) }
-      for (const { put, version } of puts) this.#recover(put, error, rest).then(version.resolve, version.reject)
+      const isUnknown = isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')
+      for (const { put, version } of puts) version.reject(isUnknown ? unknownOutcome('kv.put', put[0], error) : error)
     } finally {
       this.#batchedInFlight -= puts.length
     }
-  }
-
-  /** The outcome of one put whose group failed. */
-  async #recover(put: GatheredPut, error: unknown, head: SharedHead): Promise<unknown> {
-    if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('kv.put', put[0], error)
-    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-    // A manager of an earlier release has taken over. Its predecessor may have written the group.
-    this.#leaderSupportsBatches = false
-    return await this.#sendAlone(put, head).catch((later: unknown) => {
-      throw isInconclusive(later) ? unknownOutcome('kv.put', put[0], later) : later
-    })
   }
 
   async #sendAlone([requestId, key, value]: GatheredPut, head: SharedHead): Promise<unknown> {

@@ -53,6 +53,11 @@ export class SeedResolver {
     const cancel = this.#clock.after(waitMaxMs, late.resolve)
     await Promise.race([Promise.all(this.#entries.map((entry) => this.#refresh(entry))), late.promise])
     cancel()
+    return this.known
+  }
+
+  /** The addresses as they were last resolved. */
+  get known(): readonly string[] {
     return [...new Set(this.#entries.flatMap(({ found }) => found))]
   }
 

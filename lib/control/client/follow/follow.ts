@@ -87,7 +87,7 @@ export async function* followGoals(
   caller: ControlCaller,
   clock: Clock,
   goals: readonly Goal[],
-  { signal, timeoutMs, monitorMs }: FollowOptions = {},
+  { signal, deadlineMs: timeoutMs, monitorMs }: FollowOptions = {},
 ): AsyncGenerator<Followed> {
   if (goals.length === 0) return
   // One signal for the watch and for every call under it.
@@ -406,8 +406,7 @@ class GoalTracker {
       ...this.#head(),
       namespace: allNamespaces,
     }))
-    // Derive `away` (the task's node is down, so the task is not waited for) from the node's state. Older releases do not set it
-    // on a drained node's tasks.
+    // A task on a node that is down is not waited for. The leader does not mark it `away` while a drain still lets it run.
     const tasks = items.map((task) => ({
       ...task,
       name: qualifiedName(task, task.name),

@@ -17,6 +17,12 @@ export function progressInMode(
   const { job, desired, spec } = service
   // A paused or down node gets the new version when it returns, so its task (marked `suspended`) is not waited for.
   const awaited = tasks.filter(({ suspended }) => !suspended)
+  if (service.isRunSkipped) {
+    // An earlier migration that has started is left to finish, and is not waited for.
+    const { progress } = replicated({ ...service, desired: 0 }, awaited)
+    const isLive = awaited.some(({ observed, away }) => observed === 'running' && !away)
+    return { progress, isReached: !isLive || service.gate?.previousRunOf !== undefined, onTrial: [], exhausted: undefined }
+  }
   if (job === undefined) return replicated({ ...service, desired: desired - tasks.filter(runsOnPausedNode).length }, awaited)
   const { progress } = replicated(service, awaited)
   // A scheduled job has converged once its schedule is stored.

@@ -109,7 +109,7 @@ async function evaluateRun(
   awaited: number,
 ): Promise<Evaluation> {
   const { runs = [], state: current } = service.job ?? {}
-  // The leader records a run a moment after its start, and records none below feature level 5.
+  // The leader records a run a moment after its start.
   const run = runs.find(({ specVersion }) => specVersion === awaited)
   const isReplaced = runs.some(({ specVersion }) => specVersion > awaited)
   const state = run !== undefined && run.state !== 'running' ? run.state : isReplaced ? 'stopped' : current

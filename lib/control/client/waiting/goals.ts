@@ -62,7 +62,7 @@ export async function followAll(
   const limits = {
     ...signalOf(flow.call),
     ...listenerOf(flow.call),
-    ...(remainingMs !== undefined && { timeoutMs: remainingMs }),
+    ...(remainingMs !== undefined && { deadlineMs: remainingMs }),
   }
   flow.emit({ type: 'waiting', goals })
   try {

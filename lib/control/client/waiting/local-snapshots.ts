@@ -1,4 +1,3 @@
-import { levelFor, supports } from '../../../model/capabilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Workflow } from '../workflow.js'
@@ -13,12 +12,8 @@ export async function warnOfLocalSnapshots(flow: Workflow, services: readonly Se
   const { items } = await flow.cluster.nodes.list(flow.call)
   const [only, ...others] = items.filter((node) => engineDriverOf(node) !== undefined)
   if (only === undefined || others.length > 0) return
-  const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
-  const consequence = supports(level, 'localSnapshots')
-    ? 'stay on that node, and would be lost with it'
-    : `fail below feature level ${levelFor('localSnapshots')}`
   flow.warn(
     'volume',
-    `only ${only.name} has a container engine, so the scheduled snapshots of ${names.join(', ')} ${consequence}; keep off-site backups too, with skein backups schedule URL`,
+    `only ${only.name} has a container engine, so the scheduled snapshots of ${names.join(', ')} stay on that node, and would be lost with it; keep off-site backups too, with skein backups schedule URL`,
   )
 }

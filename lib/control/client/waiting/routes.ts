@@ -1,6 +1,6 @@
 /** The last wait of a deploy: until the proxies serve its routes, so that a smoke test can follow at once. */
 
-import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { messageOf } from '../../../base/errors.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { signalOf } from '../../../protocol/contract/call-options.js'
 import { routesWaitMs } from '../../../protocol/contract/routes.js'
@@ -53,7 +53,7 @@ export async function unconfirmedRoutes(
     ...signalOf(o),
     deadlineMs: withinMs + responseMs,
   }).catch((error: unknown) => ({
-    problems: isTooOld(error) || routed.length === 0 ? '' : messageOf(error),
+    problems: routed.length === 0 ? '' : messageOf(error),
     withoutPeer: undefined,
   }))
   const warnings = [
@@ -69,9 +69,4 @@ function namesOf(services: readonly Service[]): string {
   const more = services.length - displayedNamesMax
   const names = services.slice(0, displayedNamesMax).map(({ name }) => name)
   return names.join(', ') + (more > 0 ? ` and ${more} more` : '')
-}
-
-function isTooOld(error: unknown): boolean {
-  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return error.detail.reason === 'upgrade-required'
-  return isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')
 }

@@ -337,7 +337,7 @@ function withoutLeader(
   const needed = Math.floor(voters / 2) + 1
   const reason =
     reachable < needed
-      ? `no leader; ${reachable} of ${voters} managers reachable, ${needed} needed. Bring managers back, or if they are lost for good, run skein raft recover DIR`
+      ? `the quorum is lost; ${reachable} of ${voters} managers reachable, ${needed} needed. Bring managers back, or if they are lost for good, run skein raft recover DIR`
       : `this manager knows no leader, though ${reachable} of ${voters} managers seem reachable: it may be cut off, or an election is in progress. Ask another manager, or try again`
   return new SkeinError('ERR_SKEIN_NO_QUORUM', `${method} refused: ${reason}`, { voters, reachable }, { cause })
 }

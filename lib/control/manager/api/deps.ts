@@ -87,6 +87,6 @@ export interface ControlDeps extends LiveClusterState {
   catalogEntry(service: string): CatalogService | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
-  readonly callTask?: TaskCaller | undefined
+  readonly callTask: TaskCaller
   agentLogs(node: string, task: string, request: MethodParams<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
 }

@@ -5,11 +5,8 @@
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { SkeinError } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
-import { nodeSupports } from '../../../model/level.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
-import { isActive } from '../../../model/routed/allocate.js'
 import { checkMtu, checkRoutedPool, defaultMtu, mtuOption } from '../../../model/routed/network.js'
 import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../../model/traffic/network.js'
@@ -42,8 +39,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
     rejectTakenName(view(), op.name, op.namespace)
     const { ranges, mtu } = await surveyHosts(deps, [op], context)
-    const isDerived =
-      mtu !== defaultMtu && op.engine?.driverOptions?.[mtuOption] === undefined && supports(view().cluster, 'routedMtus')
+    const isDerived = mtu !== defaultMtu && op.engine?.driverOptions?.[mtuOption] === undefined
     const more: Op[] = isDerived ? [{ op: 'routed.mtu', id: op.id, mtu }] : []
     await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ranges)[0] as string }, ...more], context))
     await awaitNodeReports(deps, context)
@@ -78,15 +74,6 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       if (routedSubnet === undefined) {
         const message = `network ${name} is not routed, so only the option ${mtuOption} at its creation sets its MTU`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is not routed', reason: 'not-applicable' })
-      }
-      const nodes = view()
-        .routedBlocks(id)
-        .filter(isActive)
-        .flatMap(({ node }) => view().node(node) ?? [])
-      const older = nodes.find((node) => !nodeSupports(node, 'routedMtus'))
-      if (older !== undefined) {
-        const message = `network ${name}: the node ${older.name} runs a release that would keep the old MTU; upgrade it first`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node', reason: 'upgrade-required' })
       }
       await submit([{ op: 'routed.mtu', id, mtu }], context)
       return null

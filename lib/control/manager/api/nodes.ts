@@ -60,7 +60,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
       // stop, and refusing would only make it stop without moving its tasks.
       if (isDrain && context.principal.node === undefined) rejectDrainOverBudget(view(), node)
       await submit(
-        [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
+        [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(node, context.principal.node, holdMs) : [])],
         context,
       )
       return present(id, context)

@@ -50,9 +50,11 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   }
   const present = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
   return {
-    'rollouts.rollback': async ({ ref, to }, context) => {
+    'rollouts.rollback': async ({ ref, to, revertAccessRules }, context) => {
       const was = find(ref, context)
-      await once(context, () => submit([requestedRollback(view(), findStarted(ref, context), to)], context))
+      await once(context, () =>
+        submit([requestedRollback(view(), findStarted(ref, context), to, { revertAccessRules })], context),
+      )
       return withRollbackWarnings(present(ref, context), containerWarnings(view(), was))
     },
     // Pauses or resumes a rollout.

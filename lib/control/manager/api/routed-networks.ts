@@ -7,7 +7,6 @@ import { isIPv4 } from 'node:net'
 import { SkeinError } from '../../../base/errors.js'
 import { parseHostPort } from '../../../base/host-port.js'
 import { pause } from '../../../base/pause.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { blockRange, isActive, isInUse } from '../../../model/routed/allocate.js'
@@ -26,7 +25,6 @@ import type { EngineNetwork, RoutedNetwork } from '../../../model/traffic/networ
 import { formatSubnet, freeSubnet, subnetOf, subnetsOverlap } from '../../../model/traffic/subnet.js'
 import type { NetworkRouting } from '../../../protocol/contract/networks.js'
 import { hasRole } from '../../../protocol/contract/principal.js'
-import { levelReached } from '../../../protocol/store/level-reached.js'
 import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
 import { narrowPathsOf } from '../../../protocol/store/resources/routed/narrow-paths.js'
 import { routingBlocker, takesRoutedPlan } from '../../../protocol/store/resources/routed/queries.js'
@@ -53,7 +51,6 @@ export async function surveyHosts(
   context: CallContext,
 ): Promise<{ readonly ranges: readonly UsedRange[]; readonly mtu: number; readonly warnings: readonly string[] }> {
   const { store, engines } = deps
-  await levelReached(store, [{ what: 'a routed network', level: levelFor('routedNetworks') }], deps.clock, context)
   for (const [at, { name, engine }] of networks.entries()) {
     checkRoutedEngine(engine)
     rejectOverQuota(store.view(), inNamespace(context.namespace)?.namespace, 'routedNetworks', {

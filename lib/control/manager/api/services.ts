@@ -6,7 +6,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isOneOf, SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
-import { levelFor, supports } from '../../../model/capabilities.js'
 import { rejectAccidentalProcess } from '../../../model/spec/built-container.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -225,10 +224,6 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
  */
 function takeoverOps(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
-  if (!supports(view.cluster, 'routeTakeover')) {
-    const message = `takeFrom needs feature level ${levelFor('routeTakeover')}; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
-  }
   rejectRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   const own = namespaceView(view, { namespace: namespaceOf(taker) })
@@ -261,10 +256,7 @@ const slotsPerRemoval = 2_000
 function removalOf(view: StoreView, id: string): Op {
   const { steadyCount, unsteady } = view.taskCounts(id)
   return {
-    op:
-      steadyCount + unsteady.size > slotsPerRemoval && supports(view.cluster, 'gradualRemoval')
-        ? 'service.retire'
-        : 'service.remove',
+    op: steadyCount + unsteady.size > slotsPerRemoval ? 'service.retire' : 'service.remove',
     id,
   }
 }

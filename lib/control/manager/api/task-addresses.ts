@@ -3,7 +3,6 @@
  * service. Only those in the catalog, the list of what the proxies can reach, get one. `obstacle` says why addresses are missing.
  */
 
-import { nodeSupports } from '../../../model/level.js'
 import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
@@ -26,8 +25,6 @@ export async function taskAddresses(
     return task?.observed === 'running' && isInCatalog(view, task.service, task)
   })
   if (tasks.length === 0) return { addresses: {} }
-  if (!nodeSupports(node, 'taskAddresses'))
-    return { addresses: {}, obstacle: `the release on node ${node.name} gives tasks no addresses; upgrade that node` }
   const { addresses = [], problem } = await proxies.call(node, { type: 'addresses', tasks })
   return {
     addresses: Object.fromEntries(tasks.flatMap((id, at) => (addresses[at] ? [[id, addresses[at]]] : []))),

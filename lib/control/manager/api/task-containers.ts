@@ -4,7 +4,6 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { nodeSupports } from '../../../model/level.js'
 import { driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -35,10 +34,6 @@ export function containerHandlers({ store, engines }: Pick<ControlDeps, 'store' 
         (a, b) => Number(b.observed === 'running') - Number(a.observed === 'running') || b.generation - a.generation,
       )
       const nodes = nodesOf(view, found, tasks).filter(({ state }) => state !== 'down')
-      rejectOlder(
-        nodes.find((node) => !nodeSupports(node, 'containerLists')),
-        'list its containers',
-      )
       const list = await listOf(
         nodes.map(async (node) =>
           (await engines.call(node.id, 'listContainers', { service }, 2 * lookUpMs, context.signal)).map((container) => {
@@ -80,16 +75,5 @@ function runningNodesOf(view: StoreView, service: Service, action: string): read
   const tasks = [...view.tasksOfService(service.id)].filter(
     ({ desired, observed }) => desired === 'running' && !isTerminal(observed),
   )
-  const nodes = nodesOf(view, service, tasks)
-  rejectOlder(
-    nodes.find((node) => !nodeSupports(node, 'containerSignals')),
-    action,
-  )
-  return nodes
-}
-
-function rejectOlder(older: Node | undefined, action: string): void {
-  if (older === undefined) return
-  const message = `the release on node ${older.name} cannot ${action}; upgrade that node`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
+  return nodesOf(view, service, tasks)
 }

@@ -4,7 +4,6 @@
  * this one.
  */
 
-import { supports } from '../../../model/capabilities.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rejectionOf } from '../../../protocol/store/index.js'
@@ -44,14 +43,14 @@ export function callerName(view: StoreView, { principal: { name = '' } }: CallCo
 /** A label may hold any text, but no deploy has a stack with a longer name. */
 const stackCharsMax = 256
 
-/** Records, for deploy fencing, a write to a stack that has no `place`. Returns nothing below feature level 6. */
+/** Records, for deploy fencing, a write to a stack that has no `place`. */
 export function stackOps(
   view: StoreView,
   op: Extract<Op['op'], `stack.${string}`>,
   stack: string | undefined,
   context: CallContext,
 ): readonly Op[] {
-  if (stack === undefined || stack.length > stackCharsMax || !supports(view.cluster, 'releaseFences')) return []
+  if (stack === undefined || stack.length > stackCharsMax) return []
   return [{ op, stack, ...inNamespace(context.namespace), by: callerName(view, context) }]
 }
 

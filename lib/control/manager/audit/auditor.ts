@@ -1,10 +1,8 @@
 /**
  * Records calls in the audit trail, on every manager. A change's entry is stored by the same Raft command as the change. Methods
- * with the policy `always` are recorded before they run, and rejections afterwards. Nothing is recorded without
- * the capability `audit`.
+ * with the policy `always` are recorded before they run, and rejections afterwards.
  */
 import { nanoid } from 'nanoid'
-import { supports } from '../../../model/capabilities.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
@@ -47,7 +45,7 @@ export class Auditor {
     params: unknown,
     { principal, namespace, signal, deadlineMs = 10_000 }: Caller,
   ): Promise<unknown> | undefined {
-    if (auditingOf(method, params) !== 'always' || !this.#isAuditSupported) return undefined
+    if (auditingOf(method, params) !== 'always') return undefined
     const entries = [describeCall(this.#deps.view(), method, params, principal, namespace)]
     return this.#deps.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
   }
@@ -65,14 +63,10 @@ export class Auditor {
 
   /** Never rejects. */
   async recordRejection(fields: AuditFacts): Promise<void> {
-    if (this.#isAuditSupported) await this.#rejections.add(fields)
+    await this.#rejections.add(fields)
   }
 
   stop(): void {
     this.#rejections.stop()
-  }
-
-  get #isAuditSupported(): boolean {
-    return supports(this.#deps.view().cluster, 'audit')
   }
 }

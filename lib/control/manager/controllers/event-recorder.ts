@@ -1,7 +1,6 @@
 import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
-import { supports } from '../../../model/capabilities.js'
 import { type EventFacts, truncateEventText } from '../../../model/event.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { type ExcerptLine, excerptOf, excerptSourceLines } from '../../../model/tasks/log-excerpt.js'
@@ -65,14 +64,14 @@ export class EventRecorder {
   }
 
   #onChange(change: RecordChange): boolean {
-    if (change.kind !== 'task' || change.type !== 'set') return change.kind === 'cluster'
+    if (change.kind !== 'task' || change.type !== 'set') return false
     const { object: task, was } = change
     const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed
     const changesReadiness = task.observed === 'running' && was?.observed === 'running' && isUnready(task) !== isUnready(was)
     const view = this.#deps.store.view()
     const movedFrom = task.observed === 'running' && was?.observed !== 'running' ? abandonedNodeOf(view, task) : undefined
     // A displaced task ended only because its node was lost or no longer suits it, which is not a failure.
-    if (!(hasFailed || changesReadiness || movedFrom !== undefined) || wasDisplaced(task) || !this.#isSupported) return false
+    if (!(hasFailed || changesReadiness || movedFrom !== undefined) || wasDisplaced(task)) return false
     const service = serviceNameOf(view, task)
     const incidents = this.#incidents.get(task.service) ?? {
       service,
@@ -93,14 +92,9 @@ export class EventRecorder {
     return this.#deps.store.view().namespace(namespaceOf(task))?.id
   }
 
-  /** Events need feature level 3, which says that all managers can apply them. */
-  get #isSupported(): boolean {
-    return supports(this.#deps.store.view().cluster, 'events')
-  }
-
   async #round({ view, signal }: ControllerRound): Promise<NextRound> {
     const { node, term } = this.#deps
-    if (this.#isSupported && !this.#isElectionRecorded) {
+    if (!this.#isElectionRecorded) {
       this.#isElectionRecorded = true
       await this.#add([{ kind: 'leader', action: 'elected', name: view.node(node)?.name ?? node, detail: `term ${term}` }])
     }

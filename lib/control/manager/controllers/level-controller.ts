@@ -1,4 +1,5 @@
-import { findLevel, levelOf } from '../../../model/level.js'
+import { findLevel } from '../../../model/level.js'
+import type { RaftRunner } from '../../../raft/runner/index.js'
 import { type ControllerDeps, controllerLoop } from './controller.js'
 import type { Controller } from './leadership.js'
 import { levelOp } from './level-op.js'
@@ -8,23 +9,22 @@ import { levelOp } from './level-op.js'
  * managers support the next level, unless an operator has put it on hold.
  * @param expect The number of managers that the cluster should have. It is stored with the level.
  */
-export function levelController(deps: ControllerDeps, expect?: number): Controller {
-  const { store, clock, logger } = deps
+export function levelController(
+  deps: ControllerDeps & { readonly raft: Pick<RaftRunner, 'status' | 'observe'> },
+  expect?: number,
+): Controller {
+  const { store, clock, logger, raft } = deps
   return controllerLoop(deps, {
     name: 'level',
     wakeOn: ['node', 'cluster'],
+    // A stopped manager holds the level back only until it has lost its vote.
+    subscribe: (wake) => [raft.observe(() => wake())],
     async round({ view }) {
       const { cluster } = view
-      const levelCheck = cluster && findLevel(cluster, view.nodes())
+      const levelCheck = cluster && findLevel(cluster, view.nodes(), raft.status().conf.voters)
       if (levelCheck?.type !== 'rise') return
       const { level } = levelCheck
-      const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
-      const founders = managers.filter(({ createdAtMs }) => createdAtMs === cluster?.createdAtMs)
-      // If a manager that bootstrapped the cluster has no data directory, an earlier cluster may have vanished. The fencing
-      // tokens of locks then start from the wall clock.
-      const isEphemeral = (founders.length > 0 ? founders : managers).some((each) => each.isEphemeral === true)
-      const op = levelOp(level, { from: levelOf(cluster), wallMs: clock.wallMs(), expect, isEphemeral })
-      await store.submit([op], { by: 'leader' })
+      await store.submit([levelOp(level, { wallMs: clock.wallMs(), expect })], { by: 'leader' })
       logger.info(
         { level },
         'all managers support the next feature level: new features are available, and older releases can no longer be managers',

@@ -1,4 +1,3 @@
-import { supports } from '../../../model/capabilities.js'
 import { isStalled } from '../../../model/nodes/stalled-disk.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { ManagerOptions } from '../options.js'
@@ -21,7 +20,7 @@ export function stallController(deps: ControllerDeps, { load, onLoad }: ManagerO
 
   function isOutdated(id: string): boolean {
     const [view, report] = [deps.store.view(), load(id)]
-    if (report === undefined || !supports(view.cluster, 'stalledDisks')) return false
+    if (report === undefined) return false
     return isStalled(report) !== (view.node(id)?.isStalled === true)
   }
 }

@@ -98,8 +98,8 @@ export class DialResults {
   /** A failed dial of this node, or else a good one. Undefined if its address is untried. */
   dialOf(node: string): DialResult | undefined {
     if (!this.isHub(node)) return this.get('', node)
-    const dials = this.notable.filter(({ to, isInferred }) => to === node && !isInferred)
-    return dials.find(isFailed) ?? dials[0] ?? [...this.#dials.values()].find(({ to, isInferred }) => to === node && !isInferred)
+    const dials = this.notable.filter(({ to }) => to === node)
+    return dials.find(isFailed) ?? dials[0] ?? [...this.#dials.values()].find(({ to }) => to === node)
   }
 
   isUndiallable(node: string): boolean {
@@ -111,12 +111,9 @@ export class DialResults {
     return [...this.#dials.values()].flatMap((dial) => (isFailed(dial) && !this.isHub(dial.to) ? dial.to : []))
   }
 
-  /**
-   * The live nodes that lack a real result for some dial. An inferred result comes from an older release's status, not from a
-   * dial.
-   */
+  /** The live nodes that lack a result for some dial. */
   untried(): readonly string[] {
-    return [...this.#nodes.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).some((dial) => !dial || dial.isInferred))
+    return [...this.#nodes.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).includes(undefined))
   }
 
   /** The failures among the dials of a node's round. */

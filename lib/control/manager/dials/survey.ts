@@ -7,8 +7,6 @@ import * as v from 'valibot'
 import { everyShared } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
-import { supports } from '../../../model/capabilities.js'
-import { softwareOf } from '../../../model/level.js'
 import {
   type DialReport,
   type DialResult,
@@ -152,14 +150,11 @@ export class DialSurvey {
     return this.#results.notable.some((dial) => dial.address === address && dial.from === this.#deps.node && isFailed(dial))
   }
 
-  /**
-   * Dials now and returns the results. A follower forwards this to the leader, unless the leader's release has no survey. It then
-   * dials by itself, because upgrades need the report in exactly that situation.
-   */
+  /** Dials now and returns the results. A follower forwards this to the leader, if there is one. */
   async report(head: CallHead): Promise<DialReport> {
     const { node: self, store, clock, leaderNode, forward, responsive } = this.#deps
     const leader = leaderNode()
-    if (leader !== undefined && leader !== self && !this.#isOlder(leader)) return await forward(leader, 'nodes.dials', {}, head)
+    if (leader !== undefined && leader !== self) return await forward(leader, 'nodes.dials', {}, head)
     const { book } = this
     const untried = new Set(book.untried())
     const rank = ({ id }: Node): number => (book.isHub(id) ? 0 : book.failures(id) > 0 ? 1 : untried.has(id) ? 2 : 3)
@@ -184,7 +179,7 @@ export class DialSurvey {
     const before = book.dialOf(id)?.fault
     const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#deps.pool.link(hub.id)))
     const areComplete = await Promise.all([
-      this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#dialFrom(id, skipsHubs ? [] : hubs),
+      this.#dialFrom(id, skipsHubs ? [] : hubs),
       book.isHub(id) || node.address === '' || this.#dialFrom(self, [node]),
     ])
     // A request without targets only tells the node its new result.
@@ -197,16 +192,14 @@ export class DialSurvey {
   }
 
   #check(): void {
-    const leader = this.#deps.leaderNode()
     const { book } = this
-    if (!this.#leads && (leader === undefined || !this.#isOlder(leader))) {
+    if (!this.#leads) {
       book.hurry()
       return
     }
     const nowMs = this.#deps.clock.now()
-    for (const id of book.due(nowMs))
-      if (this.#leads || book.isHub(id)) void this.runRound(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
-    if (!this.#leads || this.#shared === book.notable) return
+    for (const id of book.due(nowMs)) void this.runRound(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
+    if (this.#shared === book.notable) return
     this.#shared = book.notable
     for (const { id } of this.#hubs) void this.#sendRequest(id, [])
   }
@@ -228,33 +221,18 @@ export class DialSurvey {
     return !(await Promise.all(results)).includes(false)
   }
 
-  /** A voter of an older release dials nobody on request, but its status counts the voters to which it has a link. */
-  async #inferLinks(from: string, hubs: readonly Node[]): Promise<boolean> {
-    const { node: self, forward, voters, responsive } = this.#deps
-    if (!voters().includes(from)) return true
-    const head = { requestId: 'survey', deadlineMs: pingMs }
-    const status = await forward(from, 'status', {}, head).catch(() => undefined)
-    for (const { id: to, address } of hubs) {
-      const isLinked = to === self || (status?.quorum.reachable ?? 0) >= responsive().length
-      if (status === undefined || !responsive().includes(to)) this.#results.forgetSuccess(from, to)
-      else this.#results.record({ from, to, address, isInferred: true, ...(!isLinked && { fault: 'a link is missing' }) })
-    }
-    return status !== undefined
-  }
-
   async #isResponsive(node: string): Promise<boolean> {
     const { pool } = this.#deps
     if (pool.link(node) === undefined) return (await this.#sendRequest(node, [])) !== undefined
-    // Every release answers this method.
     return await pool.call(node, 'join.managers', {}, { deadlineMs: pingMs }).then(Boolean, () => false)
   }
 
   /** Undefined without a response. A node that has no link to this manager is asked through the others. */
   async #sendRequest(node: string, sites: readonly Node[]): Promise<DialResponse | undefined> {
     const { node: self, pool, requestDial } = this.#deps
-    if (this.#isOlder(node) || this.#undo.length === 0) return undefined
+    if (this.#undo.length === 0) return undefined
     const request = { node, targets: sites.map(({ id, address }) => ({ id, address })), ...this.#resultsFor(node) }
-    const relays = this.#hubs.filter(({ id }) => pool.link(id) !== undefined && !this.#isOlder(id))
+    const relays = this.#hubs.filter(({ id }) => pool.link(id) !== undefined)
     const response =
       node === self || pool.link(node) !== undefined
         ? requestDial(request)
@@ -270,13 +248,5 @@ export class DialSurvey {
       ...(dial && { own: { isDiallable, except: isDiallable ? [] : this.#results.undiallable() } }),
       ...(this.#deps.store.view().node(node)?.role === 'manager' && { dials: [...this.#results.notable] }),
     }
-  }
-
-  /** True if the node's release is too old to dial on request. */
-  #isOlder(id: string): boolean {
-    const { node: self, pool, store } = this.#deps
-    const node = store.view().node(id)
-    const level = pool.link(id)?.version ?? (node && softwareOf(node)?.level)
-    return id !== self && level !== undefined && !supports(level, 'dials')
   }
 }

@@ -4,7 +4,6 @@
  */
 
 import { messageOf } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
 import { hostReasonOf } from '../../../model/legacy-text/host.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { type HostProblem, uncheckedHost } from '../../../model/nodes/host-problem.js'
@@ -31,15 +30,12 @@ export async function checkHosts(
   )
   nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   const reports = await Promise.all(
-    nodes.map(async ({ id, name, description }) => {
+    nodes.map(async ({ id, name }) => {
       // The check starts containers, so it would wait for that disk until the deadline.
       if (isStalled(load(id))) return { node: id, nodeName: name, problems: uncheckedHost(describeStall([name]), 'repair it') }
       const problems = await engines
         .call(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
-        .catch((error: unknown) => {
-          const isOlder = !supports(description?.software, 'hostChecks')
-          return uncheckedHost(isOlder ? 'its release has no such check' : messageOf(error), isOlder ? 'upgrade it' : 'ask again')
-        })
+        .catch((error: unknown) => uncheckedHost(messageOf(error), 'ask again'))
       return { node: id, nodeName: name, problems }
     }),
   )
@@ -50,14 +46,12 @@ export async function checkHosts(
     const hasChanged = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
     return hasChanged ? [{ op: 'host.checked', node, findings }] : []
   })
-  // The caller wants the reports, also if the cluster's level or quorum does not allow the record.
-  if (ops.length > 0 && supports(view.cluster, 'hostChecks'))
-    await store.submit(ops, { by: 'leader', deadlineMs: recordMs }).catch(() => undefined)
+  // The caller wants the reports, also if there is no quorum to record them.
+  if (ops.length > 0) await store.submit(ops, { by: 'leader', deadlineMs: recordMs }).catch(() => undefined)
   return reports.map((report) => ({ ...report, problems: report.problems.map(presentProblem) }))
 }
 
 function presentProblem(problem: HostProblem): HostProblem {
   const reason = hostReasonOf(problem.text)
-  // Clients of release 0.6.0 recognise a check that was not made by its text.
-  return { ...problem, reason, text: reason.code === 'unchecked' ? problem.text : describeHostReason(reason) }
+  return { ...problem, reason, text: describeHostReason(reason) }
 }

@@ -10,12 +10,10 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { digestForm } from '../../../model/data/image.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { driverProblemOf } from '../../../model/legacy-text/host.js'
-import { nodeSupports } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { limitControllers } from '../../../model/nodes/limit-controllers.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
-import type { InNamespace } from '../../../model/tenants/namespace.js'
 import { parseSubnet } from '../../../model/traffic/subnet.js'
 import { offerSchema } from '../../../protocol/contract/peers/bulk.js'
 import { bytes, count } from '../../../protocol/contract/schemas.js'
@@ -226,11 +224,9 @@ export class NodeEngines {
   /**
    * The ready nodes that may use an engine and meet the constraints, managers first.
    * @param driver Leaves out the engines of other drivers.
-   * @param owner For a namespace, leaves out the releases that would respond as if `default` had asked.
    */
-  nodes(constraints: readonly string[] = [], driver?: string, owner: InNamespace = {}): readonly Node[] {
+  nodes(constraints: readonly string[] = [], driver?: string): readonly Node[] {
     const hasEngine = (node: Node): boolean => {
-      if (owner.namespace !== undefined && !nodeSupports(node, 'namespaces')) return false
       const own = engineDriverOf(node)
       if (own === undefined || own !== (driver ?? own)) return false
       return driverProblemOf(node.description?.driverStatus?.[own]?.trouble).reason.code !== 'socket-denied'

@@ -15,6 +15,10 @@ export function admitLink(view: StoreView, { node, role, key }: Identity, versio
     const tooOld = oldManagerRejection(view.cluster, version)
     if (tooOld !== undefined) return tooOld
   }
+  if (view.cluster?.forgottenNodes?.includes(node)) {
+    const message = `node ${node} was away for over a day, and the cluster has forgotten it; start it with a join string, and it joins as a new node`
+    return new SkeinError('ERR_SKEIN_REMOVED', message, { node, forgotten: true })
+  }
   if (view.cluster !== undefined && isNodeRejected(view.cluster, node)) {
     const message = `node ${node} was removed from this cluster; join again with an empty directory`
     return new SkeinError('ERR_SKEIN_REMOVED', message, { node })

@@ -2,7 +2,7 @@
  * The first Raft command of a new cluster. It creates the records of the cluster and of the managers that bootstrap it (the
  * founders).
  */
-import { releaseLevel } from '../../../base/version.js'
+import { minimumLevel, releaseLevel } from '../../../base/version.js'
 import { defaultClusterSettings } from '../../../model/cluster.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { type LevelOpInput, levelOp } from '../controllers/level-op.js'
@@ -17,8 +17,8 @@ export function foundingOps(
   const isEphemeral = members.some((member) => member.isEphemeral === true)
   return [
     { op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings },
-    // With a single founder, the feature level can be set at once, because no other manager could be older.
-    ...(members.length === 1 ? [levelOp(releaseLevel, { ...fields, from: 1, isEphemeral })] : []),
+    // Among several founders, one may run the last release. The level controller then goes on from the minimum.
+    levelOp(members.length === 1 ? releaseLevel : minimumLevel, { ...fields, isEphemeral }),
     ...members.flatMap(({ certificate, ...member }) => [
       { op: 'node.create', role: 'manager', ...member } as const,
       { op: 'node.certify', id: member.id, ...certificateFields(certificate, access) } as const,

@@ -4,6 +4,7 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
+import { isLoopbackAddress } from '../../../base/host-port.js'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
 import { digestOf, formatJoinString, issuingRoot, tokenSecret } from '../../../protocol/security/index.js'
@@ -31,6 +32,8 @@ export function joinStringFor(
   })
 }
 
+/** Leaves out loopback addresses if there are others, because the result may be used on any host. */
 export function addressesFor(managers: readonly ManagerAddress[], self: string): readonly string[] {
-  return managers.toSorted((a, b) => Number(b.node === self) - Number(a.node === self)).map(({ address }) => address)
+  const all = managers.toSorted((a, b) => Number(b.node === self) - Number(a.node === self)).map(({ address }) => address)
+  return all.every(isLoopbackAddress) ? all : all.filter((address) => !isLoopbackAddress(address))
 }

@@ -5,7 +5,6 @@
  */
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { type Random, randomBelow } from '../../../base/random.js'
-import { supports } from '../../../model/capabilities.js'
 import { type ClusterRecord, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
 import type { RequestIdentity } from '../../../model/command.js'
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
@@ -275,8 +274,7 @@ export class JoinServer implements JoinApi {
   /** Replaces the token's secret. The old secret is refused from now on. */
   async rotateToken(role: NodeRole, request?: RequestIdentity): Promise<void> {
     const rotated: Op = { op: 'cluster.tokenRotated', role, wallMs: Math.floor(this.#deps.wallMs()) }
-    const more = supports(this.#cluster(), 'tokenTimes') ? [rotated] : []
-    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#deps.random), request, more)
+    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#deps.random), request, [rotated])
   }
 
   /**

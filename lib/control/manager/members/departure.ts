@@ -4,24 +4,25 @@ import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
 import { legacyNodeText } from '../../../model/legacy-text/nodes.js'
-import { nodeLacks } from '../../../model/level.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { MembershipView } from '../../dispatcher/index.js'
 import type { FeatureDeps } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
-import { isCaughtUp } from './roles.js'
-import { awaitsDemotion, planSuccession, type SuccessionView, successorOf } from './succession.js'
+import type { VoteFacts } from './electorate.js'
+import { carryOut, type MemberDeps, planMembers } from './role-controller.js'
+import { awaitsDemotion, type StayingManager, type SuccessionView, successorOf } from './succession.js'
 
-export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 'logger' | 'node' | 'random'> {
-  readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
+export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 'logger' | 'node' | 'random'>, MemberDeps {
   readonly links: Pick<RaftLinks, 'nodeOf'>
   readonly pool: Pick<LinkPool, 'link' | 'observe'>
   readonly membership: Pick<MembershipView, 'member' | 'observe'> | undefined
   readonly store: Pick<Store, 'view' | 'submit'>
+  facts(): VoteFacts
+  /** Whether this manager's tables show its stop. */
+  isStopRecorded(): boolean
   /** The leader, if it is reachable. */
   leaderNode(): string | undefined
   forward(node: string, method: 'nodes.remove', params: MethodParams<'nodes.remove'>, head: CallHead): Promise<unknown>
@@ -29,7 +30,12 @@ export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 
 
 /** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */
 const leaveWithinMs = 6_000
-const recheckMs = 50
+/** The longer time for a voter whose exit would stop the managers that stay. */
+const neededWithinMs = 25_000
+/** How long a manager waits for its own stop to be recorded. */
+const recordedWithinMs = 1_000
+const attemptMs = 1_000
+const recheckMs = 20
 
 /** If this manager leads, transfers leadership so that a planned stop costs no election timeout. Never rejects. */
 export async function handOver(deps: DepartureDeps): Promise<void> {
@@ -53,51 +59,62 @@ async function featuresHandedOver({ features }: DepartureDeps): Promise<void> {
 }
 
 /**
- * Transfers leadership, then waits until the leader has demoted this manager to a non-voter. The change needs a majority of the
- * current voters, so managers that stop together must not exit before it. Never rejects.
- * @param floor The minimum number of voters. If undefined, this manager keeps its vote.
+ * Transfers leadership, then waits until the leader has taken this manager's vote, if the rule says so. The change needs a majority
+ * of the current voters, so managers that stop together must not exit before it. Never rejects.
  */
-export async function giveUpVote(deps: DepartureDeps, floor: number | undefined): Promise<void> {
+export async function giveUpVote(deps: DepartureDeps): Promise<void> {
   const { clock } = deps
-  const endMs = clock.now() + leaveWithinMs
+  const [beganMs, untilMs] = [clock.now(), patience(deps)]
   for (;;) {
     // Another stopping leader may hand over to this manager.
     await handOver(deps)
-    if (floor === undefined || clock.now() >= endMs || !mayLoseVote(deps, floor)) return
-    await promoteStandby(deps, endMs)
+    // Until the leader knows of the stop, it may give this manager a vote.
+    const mayGetVote = !deps.isStopRecorded() && deps.leaderNode() !== undefined && clock.now() < beganMs + recordedWithinMs
+    const endMs = untilMs()
+    if (clock.now() >= endMs || !(mayGetVote || mayLoseVote(deps))) return
+    await moveVotes(deps, endMs)
     await pause(clock, recheckMs)
   }
 }
 
-/** If this manager leads and all other voters are stopping too, gives a vote to a manager that stays. Never rejects. */
-async function promoteStandby(deps: DepartureDeps, endMs: number): Promise<void> {
-  const view = viewOf(deps)
-  if (view === undefined || successorOf(view) !== undefined) return
-  const standby = view.staying.find(({ raftId }) => view.conf.learners.includes(raftId) && isCaughtUp(view, raftId))
-  if (standby === undefined) return
+/** A stopping leader runs no controllers. If no other voter can lead, it makes the next change of voters itself. Never rejects. */
+async function moveVotes(deps: DepartureDeps, endMs: number): Promise<void> {
+  const step = viewOf(deps) && planMembers(deps).step
+  if (step?.type !== 'change') return
   try {
-    await deps.raft.changeConf({ changes: [{ type: 'v', nodeId: standby.raftId }] }, { deadlineMs: endMs - deps.clock.now() })
+    await carryOut(deps, step, { deadlineMs: Math.max(1, endMs - deps.clock.now()) })
   } catch (error) {
-    deps.logger.debug({ error: messageOf(error) }, 'no other manager votes yet')
+    deps.logger.debug({ step, error: messageOf(error) }, 'no other manager votes yet')
   }
 }
 
 /** True if the leader is expected to demote this stopping manager, so that it is worth waiting for that. */
-export function mayLoseVote(deps: DepartureDeps, floor: number): boolean {
-  const { raft, links, pool, store } = deps
+export function mayLoseVote(deps: DepartureDeps): boolean {
+  return awaitsDemotion(deps.facts(), deps.raft.status().id, stayingManagers(deps), linkedVoters(deps))
+}
+
+/** Includes this manager. */
+function linkedVoters({ raft, links, pool }: DepartureDeps): number {
   const { id: self, conf } = raft.status()
-  const staying = stayingManagers(deps)
-  const linked = conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined)
-  const leader = store.view().node(deps.leaderNode() ?? '')
-  if (leader && nodeLacks(leader, 'demotionOnStop')) return false
-  const isSingle = !(leader && nodeLacks(leader, 'earlyResignation')) && store.view().cluster?.expect === 1
-  return awaitsDemotion({ self, conf, staying, linked: linked.length, floor, isSingle })
+  return conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined).length
+}
+
+/** Returns a function that gives the time until which this manager waits for a change of the voters. Each election extends it. */
+function patience(deps: DepartureDeps): () => number {
+  const { clock, raft } = deps
+  const latestMs = clock.now() + neededWithinMs
+  let [term, termAtMs] = [raft.status().term, clock.now()]
+  return () => {
+    if (raft.status().term !== term) [term, termAtMs] = [raft.status().term, clock.now()]
+    const isNeeded = (linkedVoters(deps) - 1) * 2 <= deps.facts().voters.length && mayLoseVote(deps)
+    return isNeeded ? latestMs : Math.min(latestMs, termAtMs + leaveWithinMs)
+  }
 }
 
 /** Removes this manager from Raft and from the cluster's records. Does nothing on the last manager. Never rejects. */
 export async function leaveForGood(deps: DepartureDeps): Promise<void> {
   const { clock, logger, node, random, pool } = deps
-  const endMs = clock.now() + leaveWithinMs
+  const untilMs = patience(deps)
   const requestId = makeId(random)
   let rejection: unknown
   let isRemoved = false
@@ -105,13 +122,15 @@ export async function leaveForGood(deps: DepartureDeps): Promise<void> {
   const undo = pool.observe((event) => {
     if (event.type === 'missed' && isSkeinError(event.error, 'ERR_SKEIN_REMOVED')) isRemoved = true
   })
-  while (!isRemoved && clock.now() < endMs && stayingManagers(deps).length > 0) {
-    await installSuccessor(deps, endMs)
+  while (!isRemoved && stayingManagers(deps).length > 0) {
+    const endMs = untilMs()
+    if (clock.now() >= endMs || !(await installSuccessor(deps, endMs))) break
     await featuresHandedOver(deps)
     const leader = deps.leaderNode()
     if (leader !== undefined && leader !== node) {
       try {
-        const head = { requestId, deadlineMs: Math.max(1, endMs - clock.now()) }
+        // The leader may have died unnoticed, and this manager may be the next one.
+        const head = { requestId, deadlineMs: Math.max(1, Math.min(attemptMs, endMs - clock.now())) }
         await deps.forward(leader, 'nodes.remove', { ref: node, force: true }, head)
         isRemoved = true
       } catch (error) {
@@ -129,22 +148,18 @@ export async function leaveForGood(deps: DepartureDeps): Promise<void> {
     )
 }
 
-/** If this manager leads, makes another manager a voter if necessary and transfers leadership. Gives up at `endMs`. */
-async function installSuccessor(deps: DepartureDeps, endMs: number): Promise<void> {
-  const { clock, raft, logger } = deps
-  while (clock.now() < endMs) {
-    const view = viewOf(deps)
-    if (view === undefined || view.staying.length === 0) return
-    const step = planSuccession(view)
-    try {
-      await recordStopped(deps, endMs)
-      if (step?.type === 'hand-over') return await handOver(deps)
-      if (step !== undefined) await raft.changeConf({ changes: [step.change] }, { deadlineMs: endMs - clock.now() })
-    } catch (error) {
-      logger.debug({ step, error: messageOf(error) }, 'no other manager votes yet')
-    }
-    await pause(clock, recheckMs)
-  }
+/**
+ * If this manager leads, makes another manager a voter if necessary and transfers leadership. Returns false if none can take over,
+ * because the others are standbys that stop too.
+ */
+async function installSuccessor(deps: DepartureDeps, endMs: number): Promise<boolean> {
+  const view = viewOf(deps)
+  if (view === undefined) return true
+  await recordStopped(deps, endMs).catch((error) => deps.logger.debug({ error: messageOf(error) }, 'the stop was not recorded'))
+  await handOver(deps)
+  await moveVotes(deps, endMs)
+  const { voters } = deps.raft.status().conf
+  return view.staying.some(({ raftId, isStopping }) => !isStopping || voters.includes(raftId))
 }
 
 /**
@@ -159,20 +174,19 @@ async function recordStopped({ store, node: id, clock }: DepartureDeps, endMs: n
 
 /** Undefined when this manager does not lead. */
 function viewOf(deps: DepartureDeps): SuccessionView | undefined {
-  const { id: self, role, conf, commitIndex, progress, quorum } = deps.raft.status()
+  const { role, commitIndex, progress, quorum } = deps.raft.status()
   if (role !== 'leader') return undefined
-  return { self, conf, commitIndex, progress, responsive: new Set(quorum.answering), staying: stayingManagers(deps) }
+  return { commitIndex, progress, responsive: new Set(quorum.answering), staying: stayingManagers(deps) }
 }
 
 /**
  * The other managers that still run. A peer that is about to exit is normally recorded as `down`. If the leader stops too, only the
  * membership protocol shows that the peer left.
  */
-function stayingManagers({ node, store, pool, membership }: DepartureDeps): SuccessionView['staying'] {
-  return [...store.view().nodes()].flatMap(({ id, role, state, raftId, isStopping, isStalled }) => {
+function stayingManagers({ node, managerRecords, pool, membership }: DepartureDeps): readonly StayingManager[] {
+  return managerRecords().flatMap(({ id, state, raftId, isStopping, isStalled, process }) => {
     const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
-    const stays = role === 'manager' && id !== node && isHere && !isStalled
-    return stays && raftId !== undefined ? [{ node: id, raftId, isStopping }] : []
+    return id !== node && isHere && !isStalled ? [{ raftId, isStopping, startedAtMs: process?.startedAtMs }] : []
   })
 }
 

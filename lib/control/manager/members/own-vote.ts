@@ -1,64 +1,64 @@
 /**
- * Keeps the quorum safe while managers are replaced one by one, as in a rolling deploy of an app that embeds skein. A starting
- * manager waits until it is a Raft voter. A stopping manager tells the leader at once, so that the leader can demote it.
+ * This manager's part in deciding who votes. It tells the leader when its process started, and that it is stopping. Its start
+ * waits until the votes are at rest, so that a rolling deploy can safely stop the next instance.
  */
 
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import { array, natural } from '../../../base/wire/decode.js'
+import { array, boolean, natural } from '../../../base/wire/decode.js'
 import { supports } from '../../../model/capabilities.js'
-import { levelOf } from '../../../model/level.js'
-import type { Node } from '../../../model/nodes/node.js'
+import type { ProcessReport } from '../../../model/nodes/voting.js'
 import type { FeatureDeps } from '../feature-list.js'
-import { isVoteSettled } from './votes.js'
+import { trialElections, type VoteFacts } from './electorate.js'
+import { isSettledUnderLastRelease } from './last-release.js'
+import type { VoteDesk } from './vote-desk.js'
 
-interface OwnVoteDeps extends Pick<FeatureDeps, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
-  /**
-   * The number of voters above which absent managers lose their vote. Undefined without the `expect` option, which says how many
-   * managers the cluster should have.
-   */
-  floor(): number | undefined
-  /** True if only a fixed number of managers vote, so that this one may never get a vote. */
-  readonly hasStandbys: boolean
+interface OwnVoteDeps
+  extends Pick<FeatureDeps, 'clock' | 'electionMs' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
+  readonly desk: VoteDesk
+  facts(): VoteFacts
+  /** True if the peer has started already, and now becomes a manager. */
+  readonly isPromoted: boolean
 }
 
-/** The longest time that a start waits for its vote. */
-export const settleWithinMs = 10_000
+/** In election timeouts: the longest time that a start waits. A newcomer may first wait for another one's trial. */
+export const settleElections = 3 * trialElections
 const callMs = 1_000
 const recheckMs = 25
-
-/** Whether a stopping manager sets `Node.isStopping`. Without `expect`, a manager with a directory always keeps its vote. */
-export function announcesStop(own: Pick<Node, 'isEphemeral'>, floor: number | undefined, level: number): boolean {
-  return supports(level, 'earlyResignation') && (floor !== undefined || own.isEphemeral === true)
-}
 
 export class OwnVote {
   readonly #deps: OwnVoteDeps
   readonly #closed = new AbortController()
+  readonly #startedAtMs: number
+  #readyAtMs: number | undefined
   #hasResigned = false
-  #isAnnounced = false
   #isPublishing = false
 
   constructor(deps: OwnVoteDeps) {
     this.#deps = deps
+    this.#startedAtMs = deps.clock.now()
+    if (deps.isPromoted) this.#readyAtMs = this.#startedAtMs
   }
 
-  /** What `Node.isStopping` should be for this manager. */
-  get isStopping(): boolean {
-    const { store, node, floor } = this.#deps
-    const own = this.#hasResigned ? store.view().node(node) : undefined
-    return own !== undefined && (this.#isAnnounced || announcesStop(own, floor(), levelOf(store.view().cluster)))
+  get hasResigned(): boolean {
+    return this.#hasResigned
   }
 
-  /**
-   * Keeps `Node.isStopping` up to date, which also clears a flag that the previous process left. Returns a function that stops
-   * this.
-   */
+  /** True once this manager's own tables have all that it has to tell. */
+  get isRecorded(): boolean {
+    return this.#nextReport() === undefined
+  }
+
+  /** Keeps this manager's record up to date, which also replaces what the previous process left. Returns a function that stops this. */
   start(): () => void {
-    const unsubscribe = this.#deps.store.onChange(() => this.#publishIfStale())
-    this.#publishIfStale()
+    const unsubscribe = this.#deps.store.onChange((changes) => {
+      if (changes.length === 0 || changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) this.#publishIfStale()
+    })
+    // Replaying the log reports no change.
+    const unobserve = this.#deps.raft.observe(() => this.#publishIfStale())
     return () => {
       unsubscribe()
+      unobserve()
       this.#closed.abort()
     }
   }
@@ -69,84 +69,89 @@ export class OwnVote {
     this.#publishIfStale()
   }
 
-  /**
-   * Sets `Node.isStopping` also on a manager that keeps its vote, so that the others do not count on it. Needs the capability
-   * `earlyResignation`.
-   */
-  announceStop(): void {
-    this.#isAnnounced = true
-    this.resign()
-  }
-
-  /**
-   * Resolves once this manager votes and any voters that it replaces are demoted, or after `settleWithinMs`. Never rejects.
-   * @param isNew False after a restart.
-   */
-  async settled(isNew: boolean, signal: AbortSignal): Promise<void> {
-    const { clock, raft, logger, hasStandbys } = this.#deps
-    const [floor, { id, conf }] = [this.#deps.floor(), raft.status()]
-    if (floor === undefined || hasStandbys || (!isNew && conf.voters.includes(id))) return
-    const endMs = clock.now() + settleWithinMs
-    const isSettled = (dependable: readonly number[]): boolean => isVoteSettled(id, raft.status().conf.voters, floor, dependable)
+  /** Resolves once the leader has no more votes to move for this manager, or after `settleElections`. Never rejects. */
+  async settled(signal: AbortSignal): Promise<void> {
+    const { clock, raft, logger, electionMs } = this.#deps
+    const endMs = clock.now() + settleElections * electionMs
     let index: number | undefined
-    while (!signal.aborted && !this.#closed.signal.aborted && !isSettled([])) {
-      if (clock.now() >= endMs)
-        return logger.warn({}, 'this manager started before the voters were updated; check skein node ls before you stop another')
-      if (raft.status().conf.voters.includes(id)) index ??= raft.status().appliedIndex
-      if (index !== undefined && isSettled(await this.#queryAcknowledged(index).catch(() => []))) return
+    while (!signal.aborted && !this.#closed.signal.aborted && !this.#isAlone) {
+      if (this.isRecorded) index ??= raft.status().appliedIndex
+      if (index !== undefined && (await this.#askLeader(index).catch(() => false)) && this.isRecorded) break
+      if (clock.now() >= endMs) {
+        logger.warn({}, 'this manager started before the voters were updated; check skein node ls before you stop another')
+        break
+      }
       await pause(clock, recheckMs, signal)
     }
+    this.#readyAtMs = clock.now()
+    this.#publishIfStale()
   }
 
-  /** Handles `vote.stopping`. @throws {SkeinError} as `Store.submit` */
-  async record(id: string, isStopping: boolean): Promise<void> {
-    const { store } = this.#deps
-    if (!supports(store.view().cluster, 'earlyResignation')) return
-    await store.submit([{ op: 'node.stopping', id, isStopping }], { by: 'leader', deadlineMs: callMs })
-  }
-
-  /** Handles `vote.acknowledged`: the members that have this entry and are not stopping. Empty unless this manager leads. */
-  acknowledged(index: number): readonly number[] {
-    const { raft, store } = this.#deps
-    const { progress } = raft.status()
-    return [...store.view().nodes()].flatMap(({ raftId = 0, isStopping }) =>
-      !isStopping && (progress.get(raftId)?.match ?? -1) >= index ? [raftId] : [],
+  async #askLeader(index: number): Promise<boolean> {
+    const { pool, node, store, raft, desk, facts, leaderNode } = this.#deps
+    const leader = store.view().node(leaderNode() ?? '')
+    if (leader === undefined) return false
+    if (leader.id === node) return desk.isSettled(node, index)
+    const ask = (method: 'vote.settled' | 'vote.acknowledged') => pool.call(leader.id, method, index, { deadlineMs: callMs })
+    if (supports(pool.link(leader.id)?.version, 'movingVotes')) return boolean(await ask('vote.settled'), 'vote.settled')
+    return isSettledUnderLastRelease(
+      facts(),
+      raft.status().id,
+      array(natural)(await ask('vote.acknowledged'), 'vote.acknowledged'),
     )
   }
 
-  async #queryAcknowledged(index: number): Promise<readonly number[]> {
-    const { store, raft, pool, node, leaderNode } = this.#deps
-    // An older leader cannot be asked, so a live link has to do.
-    if (!supports(store.view().cluster, 'earlyResignation'))
-      return [raft.status().id, ...pool.links.flatMap(({ identity }) => store.view().node(identity.node)?.raftId ?? [])]
-    const leader = leaderNode()
-    if (leader === undefined || leader === node) return this.acknowledged(index)
-    return array(natural)(await pool.call(leader, 'vote.acknowledged', index, { deadlineMs: callMs }), 'vote.acknowledged')
+  /** A lone manager has nothing to decide, and spares itself the writes. */
+  get #isAlone(): boolean {
+    return this.#deps.facts().records.length < 2
   }
 
-  get #isStale(): boolean {
-    const own = this.#deps.store.view().node(this.#deps.node)
-    return !this.#closed.signal.aborted && own !== undefined && (own.isStopping === true) !== this.isStopping
+  #nextReport(): boolean | ProcessReport | undefined {
+    const { clock, node, pool, store, facts } = this.#deps
+    const own = store.view().node(node)
+    if (own?.role !== 'manager') return undefined
+    const isStopping = this.#hasResigned && (own.isStopping === true || !this.#isAlone)
+    const isReady = this.#readyAtMs !== undefined
+    const isCurrent = own.process?.instance === pool.instance && (own.process.readyAtMs !== undefined) === isReady
+    // The new process comes first, so that the old one's age never counts for a manager that runs again.
+    if (!isCurrent && !this.#isAlone && supports(store.view().cluster, 'movingVotes')) {
+      const since = (atMs: number): number => Math.round(clock.now() - atMs)
+      const ready = this.#readyAtMs !== undefined && { readyForMs: since(this.#readyAtMs) }
+      return { instance: pool.instance, managers: facts().own.managers, ageMs: since(this.#startedAtMs), ...ready }
+    }
+    return (own.isStopping === true) === isStopping ? undefined : isStopping
   }
 
   #publishIfStale(): void {
-    if (!this.#isPublishing && this.#isStale) void this.#publish()
+    if (!this.#isPublishing && !this.#closed.signal.aborted && !this.isRecorded) void this.#publish()
   }
 
   async #publish(): Promise<void> {
-    const [{ clock, logger, node, pool, leaderNode }, { signal }] = [this.#deps, this.#closed]
+    const [{ clock, logger, raft }, { signal }] = [this.#deps, this.#closed]
     this.#isPublishing = true
     await Promise.resolve() // a listener of the store must not submit
-    while (this.#isStale) {
-      const leader = leaderNode()
+    for (let report = this.#nextReport(); report !== undefined && !signal.aborted; report = this.#nextReport()) {
       try {
-        if (leader === node) await this.record(node, this.isStopping)
-        else if (leader !== undefined) await pool.call(leader, 'vote.stopping', this.isStopping, { deadlineMs: callMs, signal })
+        await this.#send(report)
+        await raft.read({ deadlineMs: callMs, signal, isUrgent: true })
       } catch (error) {
-        logger.debug({ error: messageOf(error) }, 'the leader has not recorded whether this manager is stopping')
+        logger.debug({ error: messageOf(error) }, "the leader has not recorded this manager's start or stop")
+        await pause(clock, 4 * recheckMs, signal)
       }
-      await pause(clock, 4 * recheckMs, signal)
     }
     this.#isPublishing = false
+  }
+
+  async #send(report: boolean | ProcessReport): Promise<void> {
+    const [{ node, pool, desk, leaderNode }, { signal }] = [this.#deps, this.#closed]
+    const leader = leaderNode()
+    if (leader === undefined) throw new Error('no leader is known')
+    if (leader === node)
+      await (typeof report === 'boolean' ? desk.recordStopping(node, report) : desk.recordProcess(node, report))
+    else
+      await pool.call(leader, typeof report === 'boolean' ? 'vote.stopping' : 'vote.process', report, {
+        deadlineMs: callMs,
+        signal,
+      })
   }
 }

@@ -11,8 +11,8 @@ export interface QuorumGuardView {
   readonly conf: ConfState
   /** Voters that respond now, the leader among them. */
   readonly reachable: ReadonlySet<number>
-  /** The `managers` option: how many managers vote. The others are standbys. Undefined means that all vote. */
-  readonly votersWanted: number | undefined
+  /** A standby is up to date, and can take a sole voter's place. */
+  readonly hasStandby: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -33,18 +33,15 @@ export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf,
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
-/** With `managers: 1`, a promoted node only becomes a standby, so the usual advice would not help. */
-const moreVoters =
-  'one manager is to vote here (--managers 1): start the managers with --managers 2 or more, promote another node, and wait until it votes'
-
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the counts */
-export function checkDemotable({ name, raftId }: Node, { conf, reachable, votersWanted }: QuorumGuardView): void {
+export function checkDemotable({ name, raftId }: Node, { conf, reachable, hasStandby }: QuorumGuardView): void {
   if (raftId === undefined || !conf.voters.includes(raftId) || mayRemoveVoter(conf, reachable, raftId)) return
   const left = conf.voters.filter((id) => id !== raftId)
+  if (left.length === 0 && hasStandby) return
   const responsive = left.filter((id) => reachable.has(id)).length
   const [counts, hint] =
     left.length === 0
-      ? ['it is the only voter', votersWanted === 1 ? moreVoters : 'promote another node first, and wait until it votes']
+      ? ['it is the only voter', 'promote another node first, and wait until it is a manager']
       : [
           `of the ${left.length} voters that stay only ${responsive} respond, and ${Math.floor(left.length / 2) + 1} are needed`,
           'bring a manager back, or promote another node first',

@@ -14,6 +14,10 @@ export interface QuorumLoss {
   readonly missing: readonly string[]
   /** The recovery steps, the least harmful first. Each applies only if the one before it is impossible. */
   readonly steps: readonly (keyof typeof advice)[]
+  /** Too few voters are reachable to elect a leader. */
+  readonly isLost: boolean
+  /** What is wrong, without the advice. */
+  readonly state: string
   readonly message: string
 }
 
@@ -22,7 +26,8 @@ const advice = {
   restart: 'Restart the missing managers on their directories; nothing is lost.',
   recover:
     'If they are permanently lost, stop all managers, run skein raft recover DIR on one, and join the others with empty directories; recent writes may be lost.',
-  reset: 'If they are permanently lost, stop all instances, then restore a backup or bootstrap an empty cluster with expect.',
+  reset:
+    'If they are permanently lost, stop all instances, then restore a backup or bootstrap an empty cluster with expect and a new token.',
 }
 
 export class QuorumLossLog {
@@ -53,8 +58,8 @@ export class QuorumLossLog {
 
   #report(): void {
     if (this.#hasLeader()) return
-    const { message, ...fields } = describeQuorumLoss(this.#voters.describe(), this.#options.raftDir !== undefined)
-    this.#options.logger.error(fields, message)
+    const { message, missing, steps } = describeQuorumLoss(this.#voters.describe(), this.#options.raftDir !== undefined)
+    this.#options.logger.error({ missing, steps }, message)
   }
 }
 
@@ -65,11 +70,19 @@ export function describeQuorumLoss(voters: readonly Voter[], hasDirectory: boole
   const reachable = voters.filter(({ isReachable }) => isReachable)
   const steps: (keyof typeof advice)[] = ['check']
   // A new manager knows no voters until it has received the log.
-  if (missing.length > 0 && !isMajority(reachable)) {
+  const isLost = missing.length > 0 && !isMajority(reachable)
+  if (isLost) {
     if (isMajority(voters.filter((each) => each.isReachable || !each.isEphemeral))) steps.push('restart')
     steps.push(hasDirectory || reachable.some((each) => !each.isEphemeral) ? 'recover' : 'reset')
   }
   const names = missing.length === 0 ? '' : ` (missing: ${missing.join(', ')})`
-  const state = `this manager has no leader, and reaches ${reachable.length} of ${voters.length} voters${names}; writes need a quorum.`
-  return { missing, steps, message: [state, ...steps.map((step) => advice[step])].join(' ') }
+  const counts = `reaches ${reachable.length} of ${voters.length} voters${names}`
+  const state = isLost ? `the quorum is lost: this manager ${counts}` : `this manager has no leader, and ${counts}`
+  return {
+    missing,
+    steps,
+    isLost,
+    state,
+    message: [`${state}; writes need a quorum.`, ...steps.map((step) => advice[step])].join(' '),
+  }
 }

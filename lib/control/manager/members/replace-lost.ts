@@ -1,4 +1,4 @@
-/** A killed in-memory manager can never vote again. The next manager that joins with its address or name replaces it. */
+/** A killed in-memory manager can never vote again. The next manager that joins with its name replaces it. */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { heldName, type Node } from '../../../model/nodes/node.js'
@@ -18,7 +18,7 @@ type Newcomer = Pick<JoinRequest, 'id' | 'role' | 'name' | 'address' | 'isEpheme
 const retireWithinMs = 4_000
 
 /**
- * Finds the unlinked in-memory managers with the address or name of a joining in-memory manager. A manager with a data directory
+ * Finds the unlinked in-memory managers with the name of a joining in-memory manager. A manager with a data directory
  * is never replaced. It may return, even at another address, and removal is permanent.
  */
 export function managersReplacedBy(
@@ -27,12 +27,12 @@ export function managersReplacedBy(
   isLinked: (node: string) => boolean,
 ): readonly Node[] {
   if (role !== 'manager' || isEphemeral !== true || address === '') return []
-  const isMeant = (node: Node): boolean => node.isEphemeral === true && (node.address === address || node.name === name)
+  const isMeant = (node: Node): boolean => node.isEphemeral === true && node.name === name
   return [...nodes].filter((node) => node.role === 'manager' && node.id !== id && isMeant(node) && !isLinked(node.id))
 }
 
 /**
- * Removes the managers that the joining node replaces. If a removal would risk the quorum, both nodes become members.
+ * Removes the managers that the joining node replaces. If a removal would risk the quorum, the name stays taken.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the manager with the same name is not yet known to be down; retry later
  */
 export async function replaceLost(deps: ReplaceDeps, request: JoinRequest): Promise<void> {

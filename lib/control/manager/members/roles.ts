@@ -15,22 +15,15 @@ export interface DesiredMember {
 export interface MemberProgress {
   /** The highest log index that the follower is known to have. */
   readonly match: number
-  readonly recentActive: boolean
 }
 
 export interface RolesView {
   readonly self: number
   readonly conf: ConfState
-  readonly commitIndex: number
   /** Managers that should be Raft members. */
   readonly wanted: readonly DesiredMember[]
   /** Managers that are being demoted. */
   readonly leaving: readonly DesiredMember[]
-  /** `all`: every manager votes once it has caught up. `chosen`: `VoterController` picks the voters. */
-  readonly votes: 'all' | 'chosen'
-  /** Learners that must not get a vote now. */
-  readonly absent?: ReadonlySet<number> | undefined
-  readonly progress: ReadonlyMap<number, MemberProgress>
   /** Voters that respond now, the leader among them. */
   readonly responsive: ReadonlySet<number>
 }
@@ -48,44 +41,34 @@ const caughtUpWithin = 64
 /**
  * Plans the next single change that moves the Raft configuration towards the managers' records. Returns undefined if they match
  * or the next step must wait.
- * - A new manager is a learner until it has caught up, so an unreachable node never costs the quorum (thesis §4.2.1).
+ * - A new manager is a learner, so an unreachable node never costs the quorum (thesis §4.2.1). `votes` decides who votes.
  * - Removals come before additions, but no member is removed while that would cost the quorum.
- * - A demoted manager leaves Raft before it loses its certificate. Otherwise it would be a voter that cannot respond.
+ * - A demoted manager first loses its vote through `votes`. It leaves Raft before it loses its certificate. Otherwise it would be a voter that cannot respond.
  */
 export function planRoles(view: RolesView): RolesStep | undefined {
-  const { self, conf, wanted, leaving, votes, responsive } = view
-  if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined // a joint change is under way
+  const { self, conf, wanted, leaving, responsive } = view
   const members = new Set([...conf.voters, ...conf.learners])
   const released = leaving.find(({ raftId }) => !members.has(raftId))
   if (released !== undefined) return { type: 'release', member: released }
   const wantedIds = new Set(wanted.map(({ raftId }) => raftId))
-  const mayGo = (id: number): boolean => conf.learners.includes(id) || mayRemoveVoter(conf, responsive, id)
+  const isLeaving = (id: number): boolean => leaving.some(({ raftId }) => raftId === id)
+  const mayGo = (id: number): boolean => conf.learners.includes(id) || (!isLeaving(id) && mayRemoveVoter(conf, responsive, id))
   const gone = [...conf.learners, ...conf.voters].find((id) => !wantedIds.has(id) && id !== self && mayGo(id))
   if (gone !== undefined) return { type: 'change', change: { type: 'r', nodeId: gone } }
-  const candidates = votes === 'all' ? conf.learners.filter((id) => wantedIds.has(id) && view.absent?.has(id) !== true) : []
-  const ready = candidates.find((id) => view.progress.get(id)?.recentActive === true && isCaughtUp(view, id))
-  if (ready !== undefined) return { type: 'change', change: { type: 'v', nodeId: ready } }
   const missing = wanted.find(({ raftId }) => !members.has(raftId))
-  if (missing !== undefined) return { type: 'change', change: { type: 'l', nodeId: missing.raftId } }
-  return leaving.some(({ raftId }) => raftId === self) ? planHandOver(view, wantedIds) : undefined
+  return missing && { type: 'change', change: { type: 'l', nodeId: missing.raftId } }
 }
 
-/** Transfers leadership to the remaining voter with the longest log, once the quorum no longer needs this leader. */
-function planHandOver({ self, conf, responsive, progress }: RolesView, staying: ReadonlySet<number>): RolesStep | undefined {
-  if (!mayRemoveVoter(conf, responsive, self)) return undefined
-  const heirs = conf.voters.filter((id) => id !== self && staying.has(id) && responsive.has(id))
-  const matchOf = (id: number): number => progress.get(id)?.match ?? 0
-  const [to] = heirs.sort((a, b) => matchOf(b) - matchOf(a))
-  return to === undefined ? undefined : { type: 'hand-over', to }
-}
-
-export function isCaughtUp({ progress, commitIndex }: Pick<RolesView, 'progress' | 'commitIndex'>, id: number): boolean {
+export function isCaughtUp(
+  { progress, commitIndex }: { readonly progress: ReadonlyMap<number, MemberProgress>; readonly commitIndex: number },
+  id: number,
+): boolean {
   const match = progress.get(id)?.match ?? 0
   return match > 0 && match + caughtUpWithin >= commitIndex
 }
 
 /** May this voter go without risking the quorum? `reachable` are voters that respond now, the leader among them. */
-export function mayRemoveVoter(conf: ConfState, reachable: ReadonlySet<number>, raftId: number): boolean {
+export function mayRemoveVoter(conf: Pick<ConfState, 'voters'>, reachable: ReadonlySet<number>, raftId: number): boolean {
   const left = conf.voters.filter((id) => id !== raftId)
   const responsive = left.filter((id) => reachable.has(id)).length
   return left.length > 0 && responsive > left.length / 2

@@ -1,174 +1,207 @@
+/**
+ * Observes on the leader which managers run, stop or are absent, and proposes the next change of voters by the rule in `votes`.
+ */
+
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
+import { supports } from '../../../model/capabilities.js'
 import { acceptsMemory } from '../../../model/nodes/in-memory.js'
-import type { Node } from '../../../model/nodes/node.js'
-import { hasNodeReason } from '../../../model/nodes/node-status.js'
-import type { Store } from '../../../protocol/store/store.js'
-import {
-  type AutopilotView,
-  MemberHealthTracker,
-  planAutopilot,
-  type ResolvedAutopilotOptions,
-  resolveAutopilotOptions,
-} from '../../../raft/autopilot/index.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
-import { downListedMs } from '../controllers/ephemeral-controller.js'
-import { isCaughtUp, type RolesStep } from './roles.js'
-import { type ObservedManager, planVotes, type VotesStep } from './votes.js'
+import { electorateOf, hasStopped, type ManagerRecord, type VoteFacts } from './electorate.js'
+import { isForgotten } from './forget.js'
+import { type Check, hasPassed, type LeaderSight, PresenceTracker } from './presence.js'
+import type { RolesStep } from './roles.js'
+import { type Candidate, chooseVoters, type Electorate, isAtRest, isHeldBack, planVotes, safeVoters } from './votes.js'
 
 export interface VoterControllerDeps {
-  readonly clock: Clock
+  readonly clock: Pick<Clock, 'now'>
   readonly logger: Pick<Logger, 'warn'>
-  readonly store: Pick<Store, 'view' | 'time'>
   readonly raft: Pick<RaftRunner, 'status' | 'heardAtMs'>
-  /** The option `managers`: how many managers should vote. Undefined means all. */
-  readonly votersWanted: number | undefined
-  readonly electionMs: number
-  /**
-   * The number of voters above which absent managers lose their vote. Undefined without the `expect` option, which says how many
-   * managers the cluster should have.
-   */
-  floor(): number | undefined
-  /** Whether this leader is stopping. Just after a restart, its record still describes the previous process. */
-  isStopping(): boolean
+  facts(): VoteFacts
+  /** The id of the node's present process, if it is this one or has a link to it. */
+  instanceOf(node: string): string | undefined
+  /** Whether a manager is stopping. Undefined if only its record can tell. */
+  isStopping(node: string): boolean | undefined
+  /** Opens a new connection to the manager's address, and reports whether it responded there. */
+  dial(record: ManagerRecord, done: (succeeded: boolean) => void): void
+  hasVolumes(node: string): boolean
 }
+
+export type VotesStep = RolesStep | { readonly type: 'forget'; readonly member: ManagerRecord }
 
 export interface VoterCheck {
-  readonly step: VotesStep | undefined
-  /** Managers that must not get a vote now, by Raft id. */
-  readonly absent: ReadonlySet<number>
-  /** The delay until the next check. */
-  readonly againMs: number
+  readonly step?: VotesStep | undefined
+  /** The delay until the next check. Undefined if no absence could change anything, so that an idle leader needs no timer. */
+  readonly againMs: number | undefined
 }
 
-export type ManagerRecord = Node & { readonly raftId: number }
+/** In election timeouts: how long a manager may be unresponsive and still count, and how long a failed dial stands. */
+const [absentElections, redialElections] = [2, 5]
+/** In election timeouts: how long three voters wait for further stops before they shrink. */
+const togetherElections = 0.5
+const recheckMs = 25
 
-/** In election timeouts: how long a standby must be caught up before it votes, and a voter silent before it counts as lost. */
-const stableElections = 2
-const deadElections = 30
+interface Assessment {
+  readonly facts: VoteFacts
+  readonly sight: LeaderSight & { readonly id: number }
+  readonly view: Electorate
+  /** The standbys that count, or would, but that this leader has not dialled. */
+  readonly dials: ReadonlyMap<number, 'pending' | 'failed'>
+}
 
-/**
- * Tracks on the leader which managers are responsive, stopping or gone, and proposes the next change of voters to
- * `roleController`. A standby is a manager that receives the log without voting. An ephemeral manager has no data directory. A
- * change of type `v` gives a manager a vote, and `l` takes it away.
- */
 export class VoterController {
   readonly #deps: VoterControllerDeps
-  readonly #options: ResolvedAutopilotOptions
-  readonly #health: MemberHealthTracker
-  /** By Raft id: when this leader first checked the manager. */
-  readonly #knownSinceMs = new Map<number, number>()
-  /** By Raft id of a new manager: the manager that it replaced. */
-  readonly #replaced = new Map<number, number>()
-  #voters: readonly number[] | undefined
+  readonly #presence: PresenceTracker
+  /** By Raft id: the latest dial of each standby. */
+  readonly #dials = new Map<number, { readonly target: string; readonly atMs: number; succeeded?: boolean }>()
+  /** The change that is due, and the check that its participants must pass first. */
+  #due: (Check & { readonly change: string }) | undefined
   #hasWarned = false
-  /** An index at or after the latest promotion, and when this leader noticed it. */
-  #promotion: { readonly index: number; readonly atMs: number } | undefined
 
-  constructor(deps: VoterControllerDeps) {
+  constructor(deps: VoterControllerDeps, electionMs: number) {
     this.#deps = deps
-    const { votersWanted: voters = 1, electionMs } = deps
-    const times = { stableMs: stableElections * electionMs, deadMs: deadElections * electionMs }
-    this.#options = resolveAutopilotOptions({ voters, ...times }, electionMs)
-    this.#health = new MemberHealthTracker({ lagEntriesMax: this.#options.lagEntriesMax, lateMs: electionMs })
+    this.#presence = new PresenceTracker(absentElections * electionMs)
   }
 
-  /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */
-  check(records: readonly ManagerRecord[]): VoterCheck | undefined {
-    const { clock, raft, store, votersWanted, electionMs } = this.#deps
-    const floor = this.#deps.floor()
-    const isFixed = floor === undefined && votersWanted === undefined && !records.some(({ isEphemeral }) => isEphemeral)
-    if (isFixed || records.length < 2) return undefined
-    const status = raft.status()
-    const health = this.#health.update({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
-    this.#recordPromotion(records, status)
-    const isSingle = store.view().cluster?.expect === 1
-    const managers = this.#observedManagers(records, health, status)
-    const absent = new Set(managers.filter((each) => each.isStopping || !each.isResponsive).map(({ raftId }) => raftId))
-    const step =
-      planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasStandbys: votersWanted !== undefined }) ??
-      this.#planStandbys(health, absent)
-    if (step?.type === 'remove' && step.successor !== undefined) this.#replaced.set(step.successor, step.member.raftId)
-    if (step?.type === 'change' && step.change.type === 'l') this.#warnOfMemory(records, status.conf.voters, step.change.nodeId)
-    return { step, absent, againMs: Math.max(1, Math.floor(electionMs / 4)) }
+  check(): VoterCheck {
+    const assessment = this.#assess()
+    const { view, facts, sight } = assessment
+    const chosen = chooseVoters(view)
+    const step = planVotes(view, chosen, sight.id)
+    if (step === undefined) {
+      this.#due = undefined
+      const againMs = dependsOnPresence(view) ? Math.ceil(facts.electionMs / 4) : undefined
+      return { step: this.#planForgetting(assessment), againMs }
+    }
+    const change = JSON.stringify([sight.term, view.voters, chosen.toSorted()])
+    const nowMs = this.#deps.clock.now()
+    if (this.#due?.change !== change) this.#due = { change, atMs: nowMs, index: sight.commitIndex }
+    const demoted = step.type === 'change' && step.change.type === 'l' ? step.change.nodeId : undefined
+    const needed = [...view.voters, ...chosen].filter((id) => id !== demoted)
+    if (!this.#haveResponded(assessment, needed, this.#due)) return { againMs: recheckMs }
+    if (demoted === undefined) return { step, againMs: 0 }
+    if (awaitsFurtherStops(view, chosen) && nowMs - this.#due.atMs < togetherElections * facts.electionMs)
+      return { againMs: recheckMs }
+    this.#warnOfMemory(facts, demoted)
+    return { step, againMs: 0 }
   }
 
-  /** Warns, once in a term, if the demoted manager is the last voter with a directory. */
-  #warnOfMemory(records: readonly ManagerRecord[], voterIds: readonly number[], demoted: number): void {
-    const voters = records.filter(({ raftId }) => voterIds.includes(raftId))
-    const [last, other] = voters.filter(({ isEphemeral }) => !isEphemeral)
-    if (this.#hasWarned || last?.raftId !== demoted || other !== undefined || voters.some(acceptsMemory)) return
+  /**
+   * Whether a starting manager may report ready, after which a deploy stops the next instance. The voters must be at rest even if
+   * those that lack the entry `index` have crashed.
+   */
+  isSettled(raftId: number, index: number): boolean {
+    const { view, facts, sight, dials } = this.#assess()
+    const hasEntry = (id: number): boolean => id === sight.id || (sight.progress.get(id)?.match ?? 0) >= index
+    const managers = view.managers.map((each): Candidate => (hasEntry(each.raftId) ? each : { ...each, state: 'absent' }))
+    const present = managers.filter(({ state }) => state !== 'absent').map((each) => each.raftId)
+    const isAssessed = dials.get(raftId) === 'failed' || present.includes(raftId)
+    const areKnown = facts.records.every((each) => !present.includes(each.raftId) || this.#hasReported(each, facts))
+    const worst = { ...view, managers }
+    return isAssessed && areKnown && isAtRest(view, chooseVoters(worst)) && !isHeldBack(view, raftId)
+  }
+
+  #assess(): Assessment {
+    const { clock, raft } = this.#deps
+    const [facts, sight] = [this.#deps.facts(), { ...raft.status(), heardAtMs: (id: number) => raft.heardAtMs(id) }]
+    this.#presence.update(sight, clock.now())
+    const all = electorateOf(facts, (record) => this.#stateOf(record, facts))
+    const dials = this.#dialStandbys(facts, all)
+    const managers = all.managers.map(
+      (each): Candidate => (dials.get(each.raftId) === 'failed' ? { ...each, state: 'absent' } : each),
+    )
+    // A standby that only dials out is still better than a cluster that stops with its last voter.
+    return { facts, sight, dials, view: managers.some(({ state }) => state === 'running') ? { ...all, managers } : all }
+  }
+
+  #stateOf(record: ManagerRecord, facts: VoteFacts): Candidate['state'] {
+    const { id, raftId, isStalled } = record
+    const isStopping = this.#deps.isStopping(id) ?? (record.isStopping === true || hasStopped(record))
+    if (id === facts.own.node) return isStopping ? 'stopping' : 'running'
+    const presence = this.#presence.of(raftId)
+    if (presence === 'absent' || isStalled) return 'absent'
+    // Voters and running standbys count for a new leader before they have responded. Otherwise each election would move votes.
+    const isKnown = this.#hasReported(record, facts) && (presence === 'present' || record.state === 'ready')
+    if (!isKnown && !facts.voters.includes(raftId)) return 'absent'
+    return isStopping ? 'stopping' : 'running'
+  }
+
+  /** Just after a restart, a manager's record still describes the previous process. */
+  #hasReported({ id, process }: ManagerRecord, { cluster }: VoteFacts): boolean {
+    if (!supports(cluster, 'movingVotes')) return true
+    return process !== undefined && (this.#deps.instanceOf(id) ?? process.instance) === process.instance
+  }
+
+  /** A manager that others cannot dial could not be reached by the next leader. With `all`, an operator has chosen the voters. */
+  #dialStandbys({ records, electionMs }: VoteFacts, { rule, voters, managers }: Electorate): Assessment['dials'] {
+    const counting = new Set(managers.flatMap(({ raftId, state }) => (state === 'running' ? [raftId] : [])))
+    for (const id of this.#dials.keys()) if (!counting.has(id)) this.#dials.delete(id)
+    const [nowMs, results] = [this.#deps.clock.now(), new Map<number, 'pending' | 'failed'>()]
+    for (const record of rule === 'all' ? [] : records) {
+      const { raftId, address, process } = record
+      if (!counting.has(raftId) || voters.includes(raftId)) continue
+      const [target, last] = [`${address} ${process?.instance}`, this.#dials.get(raftId)]
+      let dial = last?.target === target ? last : undefined
+      if (dial === undefined || (dial.succeeded === false && nowMs - dial.atMs >= redialElections * electionMs)) {
+        const next: typeof dial & object = { ...dial, target, atMs: nowMs }
+        this.#deps.dial(record, (succeeded) => Object.assign(next, { succeeded }))
+        this.#dials.set(raftId, next)
+        dial = next
+      }
+      const isPending = dial.succeeded === undefined && nowMs - dial.atMs < absentElections * electionMs
+      if (dial.succeeded !== true) results.set(raftId, isPending ? 'pending' : 'failed')
+    }
+    return results
+  }
+
+  /** A manager may have crashed a moment ago. A change that counted on it could cost the quorum, so it waits until that shows. */
+  #haveResponded({ view, facts, sight, dials }: Assessment, needed: readonly number[], due: Check): boolean {
+    const absent = view.managers.filter(({ state }) => state === 'absent').map(({ raftId }) => raftId)
+    return facts.records
+      .filter(({ raftId }) => needed.includes(raftId) && !absent.includes(raftId))
+      .every((each) => {
+        const hasResponded = each.raftId === sight.id || hasPassed(sight, each.raftId, due)
+        return hasResponded && this.#hasReported(each, facts) && dials.get(each.raftId) !== 'pending'
+      })
+  }
+
+  #planForgetting({ view: { rule, voters }, facts }: Assessment): VotesStep | undefined {
+    const { clock, hasVolumes } = this.#deps
+    const member = facts.records.find((each) => {
+      if (voters.includes(each.raftId) || this.#presence.of(each.raftId) !== 'absent') return false
+      return isForgotten(each, { ...facts, rule, hasVolumes, missedMs: this.#presence.waitedMs(each.raftId, clock.now()) })
+    })
+    return member && { type: 'forget', member }
+  }
+
+  /** Warns once if the demoted manager is the last voter with a directory, and no standby has one. */
+  #warnOfMemory({ records, voters }: VoteFacts, demoted: number): void {
+    const active = records.filter(({ raftId, state }) => voters.includes(raftId) || state !== 'down')
+    const [last, other] = active.filter(({ isEphemeral }) => !isEphemeral)
+    if (this.#hasWarned || last?.raftId !== demoted || !last.isStopping || other !== undefined || active.some(acceptsMemory))
+      return
     this.#hasWarned = true
     this.#deps.logger.warn(
       { node: last.name },
       'the last voter with a directory hands over to managers without one, so a crash loses all later writes; start a manager with a dir',
     )
   }
+}
 
-  #recordPromotion(records: readonly ManagerRecord[], { conf, commitIndex }: ReturnType<RaftRunner['status']>): void {
-    const { clock, store } = this.#deps
-    // The previous leader may have promoted a recent manager without finishing the demotions.
-    const isOld = ({ createdAtMs }: ManagerRecord): boolean => store.time.now() - createdAtMs > this.#options.deadMs
-    const known = this.#voters ?? records.filter(isOld).map(({ raftId }) => raftId)
-    if (conf.voters.some((id) => !known.includes(id))) this.#promotion = { index: commitIndex, atMs: clock.now() }
-    this.#voters = conf.voters
-  }
+/** Instances that get their signal together keep three votes, so that any two of them can start again. */
+function awaitsFurtherStops({ voters, managers }: Electorate, chosen: readonly number[]): boolean {
+  const isStopping = managers.some(
+    ({ raftId, state, isLeaving }) => state === 'stopping' && !isLeaving && voters.includes(raftId),
+  )
+  return isStopping && voters.length === safeVoters && chosen.length < safeVoters
+}
 
-  /** Keeps the number of voters that `managers` asks for. A lost voter becomes a standby. */
-  #planStandbys(health: AutopilotView, absent: ReadonlySet<number>): RolesStep | undefined {
-    if (this.#deps.votersWanted === undefined) return undefined
-    const learners = health.conf.learners.filter((id) => !absent.has(id))
-    const { step } = planAutopilot({ ...health, conf: { ...health.conf, learners } }, this.#deps.clock.now(), this.#options)
-    return step && { type: 'change', change: { type: step.act === 'promote' ? 'v' : 'l', nodeId: step.id } }
-  }
-
-  #observedManagers(
-    records: readonly ManagerRecord[],
-    health: AutopilotView,
-    status: ReturnType<RaftRunner['status']>,
-  ): readonly ObservedManager[] {
-    const { clock, store, raft, electionMs } = this.#deps
-    const [nowMs, storeMs] = [clock.now(), store.time.now()]
-    // One election timeout after a promotion, every voter should have the log up to this index.
-    const dueIndex = this.#promotion !== undefined && nowMs - this.#promotion.atMs > electionMs ? this.#promotion.index : 0
-    const seen = records.map((record) => {
-      const { id: node, raftId, state, createdAtMs } = record
-      if (!this.#knownSinceMs.has(raftId)) this.#knownSinceMs.set(raftId, nowMs)
-      const heardMs = raft.heardAtMs(raftId) ?? Number.NEGATIVE_INFINITY
-      const isSelf = raftId === status.id
-      // Leaves out the time during which this leader was stalled.
-      const silentMs = nowMs - (health.members.get(raftId)?.heardAtMs ?? nowMs)
-      const hasStopped = state === 'down' && hasNodeReason(record, 'stopped', 'stopped-keeping-tasks', 'left')
-      const hasDied = state === 'down' && hasNodeReason(record, 'died', 'died-earlier')
-      // The node's record also covers downtime from before this term.
-      const downMs = state === 'down' && silentMs > electionMs ? storeMs - record.stateAtMs : 0
-      return {
-        node,
-        raftId,
-        isEphemeral: record.isEphemeral === true,
-        isResponsive:
-          isSelf || (!record.isStalled && (nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId))),
-        isCaughtUp: isSelf || isCaughtUp(status, raftId),
-        // A leader hands over only once its own flag is committed. Otherwise stopping managers would keep electing each other.
-        isStopping: isSelf ? record.isStopping === true && this.#deps.isStopping() : hasStopped || record.isStopping === true,
-        // A voter with a slow disk still responds. Demoting it would only lead to its next promotion.
-        missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
-        hasStopped,
-        hasDied,
-        // A manager counts as gone only after this leader has waited an election timeout for it, even if it is recorded as down.
-        isOverdue: silentMs > electionMs,
-        absentMs: Math.max(silentMs, downMs),
-        joinedAgoMs: storeMs - createdAtMs,
-        heardAgoMs: Math.max(downMs, nowMs - Math.max(heardMs, this.#knownSinceMs.get(raftId) ?? nowMs)),
-      }
-    })
-    const live = seen.filter((each) => each.isResponsive && each.isCaughtUp && !each.isStopping)
-    return seen.map(({ absentMs, heardAgoMs, isOverdue, joinedAgoMs: _, ...manager }) => {
-      const isFree = (id: number): boolean => (this.#replaced.get(id) ?? manager.raftId) === manager.raftId
-      // A live manager can replace an absent one if it joined after that one's last message, and has replaced no other.
-      const successors = live.filter(({ raftId, joinedAgoMs }) => isOverdue && joinedAgoMs < heardAgoMs && isFree(raftId))
-      const silence = absentMs >= downListedMs ? 'day' : absentMs >= this.#options.deadMs ? 'long' : 'short'
-      return { ...manager, silence, successors: successors.map(({ raftId }) => raftId) }
-    })
-  }
+/** False if the same managers vote whoever is absent. */
+function dependsOnPresence(view: Electorate): boolean {
+  const { rule, voters, managers } = view
+  if (managers.length === 1) return false
+  const [first, ...rest] = managers.map((each): Candidate => ({ ...each, state: 'absent' }))
+  const alone = { ...view, managers: first === undefined ? [] : [{ ...first, state: 'running' as const }, ...rest] }
+  const isFixed = rule !== 'auto' && managers.length === voters.length && managers.every(({ mayReturn }) => mayReturn)
+  return !isFixed || !isAtRest(view, chooseVoters(alone))
 }

@@ -1,11 +1,12 @@
 /** This manager's view of Raft's voters: which nodes they are, and which of them it reaches. */
 
+import type { Node } from '../../../model/nodes/node.js'
 import { wasLastStalled } from '../../../model/nodes/stalled-disk.js'
+import { keepsUp } from '../../../raft/core/standby-wait.js'
 import type { ManagerOptions } from '../options.js'
 import type { StoreReplica } from '../replica/replica.js'
-import { isRetired } from './known-managers.js'
+import { type ManagerRecord, managerRecords, type VoteFacts } from './electorate.js'
 import type { QuorumGuardView } from './quorum-guard.js'
-import { voterFloor } from './votes.js'
 
 export class Voters {
   readonly #options: ManagerOptions
@@ -33,26 +34,55 @@ export class Voters {
     return new Set(responsive)
   }
 
-  /** Stopped managers lose their vote while there are more voters than this. Undefined if they always keep it. */
-  floor(): number | undefined {
-    return voterFloor(this.#options.expect ?? this.#replica.store.view().cluster?.expect, this.#options.votersWanted)
+  records(): readonly ManagerRecord[] {
+    return managerRecords(this.#replica.store.view().managerNodes())
   }
 
-  /** The records of this node and of the managers that are not retired. A retired manager is down and has lost its vote. */
+  facts(): VoteFacts {
+    const [{ store, raft }, { node, votingRule: managers, expect, electionTicks, tickMs }] = [this.#replica, this.#options]
+    return {
+      cluster: store.view().cluster,
+      records: this.records(),
+      voters: raft.status().conf.voters,
+      own: { node, managers, expect },
+      nowMs: store.time.peek(),
+      electionMs: electionTicks * tickMs,
+    }
+  }
+
+  /** The records of this node and of the managers that are worth dialling. A stopped standby dials the voters when it returns. */
   activeManagers() {
-    const [floor, learners] = [this.floor(), this.#replica.raft.status().conf.learners]
+    const { learners } = this.#replica.raft.status().conf
+    const isRetired = ({ state, raftId = 0 }: Node): boolean => state === 'down' && learners.includes(raftId)
     const nodes = [...this.#replica.store.view().nodes()]
-    return nodes.filter(
-      (each) => each.id === this.#options.node || (each.role === 'manager' && !isRetired(each, floor, learners)),
-    )
+    return nodes.filter((each) => each.id === this.#options.node || (each.role === 'manager' && !isRetired(each)))
+  }
+
+  /**
+   * True if a write is acknowledged from a single disk. A standby cannot see the others' logs, and takes itself to count while it
+   * has a leader and its own writes finish.
+   */
+  isOnOneDisk(hasLeader: boolean): boolean {
+    const { clock, electionTicks, tickMs } = this.#options
+    const { id: self, role, conf, progress, commitIndex } = this.#replica.raft.status()
+    if (conf.voters.length !== 1 || !hasLeader) return false
+    const isWriting = clock.now() - (this.#replica.raft.writingSinceMs ?? clock.now()) < electionTicks * tickMs
+    const counts = (id: number): boolean => {
+      const peer = progress.get(id)
+      return role === 'leader' ? peer !== undefined && keepsUp(peer, commitIndex) : id === self && isWriting
+    }
+    const copies = this.records().filter(({ raftId }) => conf.voters.includes(raftId) || counts(raftId))
+    return copies.filter(({ isEphemeral }) => !isEphemeral).length === 1
   }
 
   /** What decides whether a manager can be demoted or removed without losing the quorum. */
   guardView(): QuorumGuardView {
-    const { node: leader, votersWanted } = this.#options
+    const { node: leader } = this.#options
     const canWrite = (node = ''): boolean => !wasLastStalled(this.#replica.store.view().node(node), this.#options.load(node))
     const working = [...this.reachable()].filter((id) => canWrite(this.nodes([id])[0]))
-    return { leader, conf: this.#replica.raft.status().conf, reachable: new Set(working), votersWanted }
+    const { conf, progress, commitIndex } = this.#replica.raft.status()
+    const hasStandby = [...progress.values()].some((peer) => keepsUp(peer, commitIndex))
+    return { leader, conf, reachable: new Set(working), hasStandby }
   }
 
   roleOf(raftId: number): 'leader' | 'voter' | 'learner' | undefined {

@@ -1,146 +1,152 @@
 /**
- * Decides on the leader which absent or stopping managers lose their Raft vote, and which are removed from the cluster. An
- * ephemeral manager has no data directory, so it cannot return once it has exited. A change of type `l` makes a manager a learner
- * (a non-voter), and `v` makes it a voter.
+ * Decides which managers vote in Raft. Pure.
+ *
+ * The managers that have run longest vote: as many as possible, in an odd number. The others are standbys, which receive the log.
+ * A fixed rule (`managers: 3` or `'all'`) sets the number instead, and lets absent managers fill it. Times only choose the next
+ * change, which Raft then makes, so safety never depends on them.
  */
-import type { ConfState } from '../../../raft/core/state.js'
-import { type DesiredMember, mayRemoveVoter, type RolesStep } from './roles.js'
+import type { VotingRule } from '../../../model/nodes/voting.js'
+import { mayRemoveVoter, type RolesStep } from './roles.js'
 
-/** Fewer voters tolerate no failure, so an absent voter that may return is worth more than a smaller quorum. */
-const votersMin = 3
-
-/** One manager as the leader sees it. */
-export interface ObservedManager extends DesiredMember {
-  readonly isEphemeral: boolean
-  /** It sent a message within an election timeout. */
-  readonly isResponsive: boolean
-  readonly isCaughtUp: boolean
-  /** It announced an orderly stop, and has not started again. */
-  readonly isStopping: boolean
-  /** It has also finished its jobs, and announced its exit. */
-  readonly hasStopped: boolean
-  /** It has been unresponsive for an election timeout, and has not acknowledged the latest promotion of another manager. */
-  readonly missedPromotion: boolean
-  /** Its host refuses connections to its port. */
-  readonly hasDied: boolean
-  /** `long`: for the time after which a voter counts as lost. `day`: for so long that an ephemeral node is forgotten. */
-  readonly silence: 'short' | 'long' | 'day'
-  /** Live managers that joined after its last message and have replaced no other manager, by Raft id. */
-  readonly successors: readonly number[]
+export interface Candidate {
+  readonly raftId: number
+  /** Only a running manager counts. */
+  readonly state: 'running' | 'stopping' | 'absent'
+  /** It has a directory, and is not leaving. */
+  readonly mayReturn: boolean
+  /** It is being demoted or removed. */
+  readonly isLeaving?: boolean
+  readonly startedAtMs: number
+  /** Its app has run for `trialMs`. */
+  readonly isSteady: boolean
 }
 
-export interface VotesView {
-  /** The leader's Raft id. */
-  readonly self: number
-  /** The cluster was bootstrapped with `expect: 1`. */
-  readonly isSingle: boolean
-  readonly conf: ConfState
-  /** Includes the leader. */
-  readonly managers: readonly ObservedManager[]
-  /** See `voterFloor`. */
-  readonly floor: number | undefined
-  /** The option `managers` is set, so managers beyond that number are standbys. */
-  readonly hasStandbys: boolean
+export interface Electorate {
+  readonly rule: VotingRule
+  /** The number of managers that bootstrapped the cluster together, if they did. */
+  readonly expect: number | undefined
+  /** By Raft id. */
+  readonly voters: readonly number[]
+  readonly managers: readonly Candidate[]
+  /** How long a new version must run before the quorum may depend on it. */
+  readonly trialMs: number
 }
 
-export type VotesStep =
-  | RolesStep
-  /** Deletes the record of a manager that has no vote and cannot return. `successor` is the Raft id that replaces it. */
-  | { readonly type: 'remove'; readonly member: DesiredMember; readonly successor: number | undefined }
+/** Fewer voters tolerate no failure. */
+export const safeVoters = 3
+
+/** The managers that should vote, by Raft id. The running ones come first, the oldest in front. */
+export function chooseVoters(view: Electorate): readonly number[] {
+  const running = runningOf(view)
+  if (nobodyStays(running)) return lastVoters(view)
+  const holders = seatHolders(view)
+  const seats = view.rule === 'auto' ? oddSeats(running, view.trialMs) : fixedSeats(view, running.length, holders.length)
+  return [...running, ...holders].slice(0, seats).map(({ raftId }) => raftId)
+}
+
+function nobodyStays(running: readonly Candidate[]): boolean {
+  return running.length === 0
+}
+
+/** Managers that stop together keep their votes, so that any majority of them can start again. Those that leave for good do not. */
+function lastVoters({ voters, managers }: Electorate): readonly number[] {
+  const staying = voters.filter((id) => !managers.some(({ raftId, isLeaving }) => raftId === id && isLeaving))
+  return staying.length === 0 ? voters : staying
+}
+
+function runningOf({ managers, voters }: Electorate): readonly Candidate[] {
+  const lacksVote = ({ raftId }: Candidate): number => Number(!voters.includes(raftId))
+  const running = managers.filter(({ state }) => state === 'running')
+  // The state must outlive a stop of all instances, so a steady manager with a directory comes before those without one.
+  const isMixed = running.some(({ mayReturn }) => !mayReturn)
+  const isSecond = ({ mayReturn, isSteady }: Candidate): number => Number(isMixed && !(mayReturn && isSteady))
+  return running.sort((a, b) => isSecond(a) - isSecond(b) || byAge(a, b) || lacksVote(a) - lacksVote(b) || a.raftId - b.raftId)
+}
+
+function byAge(a: Candidate, b: Candidate): number {
+  return a.startedAtMs - b.startedAtMs
+}
+
+/** An even number tolerates no more failures than the odd one below it, and lets a broken newcomer stop its predecessor. */
+function largestOdd(count: number): number {
+  return count - 1 + (count % 2)
+}
+
+/** Newcomers never get a majority, so a version that crashes at startup cannot take the quorum with it. */
+function oddSeats(running: readonly Candidate[], trialMs: number): number {
+  const newcomers = (seats: number): number => running.slice(0, seats).filter((each) => isNewcomer(each, running, trialMs)).length
+  let seats = largestOdd(running.length)
+  while (seats > 1 && newcomers(seats) * 2 > seats) seats -= 2
+  return seats
+}
+
+/** Managers that started together are no newcomers to each other. */
+function isNewcomer({ isSteady, startedAtMs }: Candidate, running: readonly Candidate[], trialMs: number): boolean {
+  return !isSteady && running.some((older) => startedAtMs > older.startedAtMs + trialMs)
+}
+
+function fixedSeats({ rule, expect }: Electorate, running: number, holders: number): number {
+  if (typeof rule === 'number') return rule
+  // Servers that bootstrapped with `expect` are scaled by starting and stopping them, down to that number.
+  return expect === undefined ? running + holders : Math.max(running, expect, safeVoters)
+}
+
+/** The voters that do not run, and keep their votes under a fixed rule unless a running manager takes them. */
+function seatHolders(view: Electorate): readonly Candidate[] {
+  // A single server and its replacement: the one that stays could do nothing with one vote of two.
+  if (view.expect === 1 && view.voters.length < safeVoters) return []
+  return inOrderOfDemotion(view)
+    .filter(({ state, mayReturn }) => state !== 'running' && mayReturn)
+    .reverse()
+}
 
 /**
- * The number of voters above which absent managers lose their vote. Undefined if the cluster was bootstrapped without `expect`,
- * the expected number of managers.
+ * The least dependable voter goes first, because the quorum needs the others until the next step: an absent one, then one that has
+ * just started, then one that is stopping.
  */
-export function voterFloor(expect: number | undefined, managers: number | undefined): number | undefined {
-  return expect === undefined ? undefined : (managers ?? Math.max(expect, votersMin))
+function inOrderOfDemotion({ managers, voters }: Electorate): readonly Candidate[] {
+  const voting = managers.filter(({ raftId }) => voters.includes(raftId))
+  return voting.sort((a, b) => demotionRank(a) - demotionRank(b) || byAge(b, a) || a.raftId - b.raftId)
 }
 
-/** Whether a single instance and its replacement are the only voters. The one that stays could do nothing with one vote of two. */
-export function isSingleHandOver(isSingle: boolean, voters: number): boolean {
-  return isSingle && voters === 2
+function demotionRank({ state, isSteady }: Candidate): number {
+  if (state === 'running') return isSteady ? 3 : 1
+  return state === 'absent' ? 0 : 2
 }
 
 /**
- * Whether a new manager may report ready, after which a deploy stops the next instance. It must vote, and any voters that it
- * replaces must have lost their votes.
- * @param dependable The voters that have acknowledged its promotion and are not stopping.
+ * Plans the next change towards the chosen voters. It adds or removes one voter (thesis §4.1), and leaves a majority that
+ * responds. A change of type `l` makes a manager a learner (a standby), and `v` makes it a voter.
+ * @param self The leader, which transfers leadership instead of demoting itself.
  */
-export function isVoteSettled(self: number, voters: readonly number[], floor: number, dependable: readonly number[]): boolean {
-  return voters.includes(self) && (voters.length <= floor || voters.every((id) => dependable.includes(id)))
+export function planVotes(view: Electorate, chosen: readonly number[], self: number): RolesStep | undefined {
+  const { voters, managers } = view
+  const present = new Set(managers.flatMap(({ raftId, state }) => (state === 'absent' ? [] : [raftId])))
+  const missing = chosen.find((id) => !voters.includes(id))
+  const going = inOrderOfDemotion(view)
+    .filter((each) => !chosen.includes(each.raftId) && (voters.length > chosen.length || goesBeforeSuccessor(each)))
+    .map(({ raftId }) => raftId)
+    .filter((id) => mayRemoveVoter({ voters }, present, id))
+  const heir = runningOf(view).find(({ raftId }) => chosen.includes(raftId) && voters.includes(raftId))
+  if (going[0] === self && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
+  const demoted = going.find((id) => id !== self)
+  if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted } }
+  return missing === undefined ? undefined : { type: 'change', change: { type: 'v', nodeId: missing } }
 }
 
-/**
- * Plans one step. Every change adds or removes a single voter (thesis §4.1), and leaves a majority that responds.
- * A manager is removed only after it has lost its vote, because a demotion can be undone and a removal cannot.
- */
-export function planVotes(view: VotesView): VotesStep | undefined {
-  const { conf, managers } = view
-  // Another membership change is still in progress.
-  if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined
-  const voters = managers.filter(({ raftId }) => conf.voters.includes(raftId))
-  const responsive = new Set(voters.filter(({ isResponsive }) => isResponsive).map(({ raftId }) => raftId))
-  const mayGo = ({ raftId }: ObservedManager): boolean => mayRemoveVoter(conf, responsive, raftId)
-  const heir = voters.find((each) => each.isResponsive && each.isCaughtUp && !each.isStopping)
-  const going = [...dispensable(view, voters, mayGo), ...(heir === undefined ? [] : resigning(view, voters))].filter(mayGo)
-  const demoted = going.find(({ raftId }) => raftId !== view.self)
-  if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted.raftId } }
-  // Only the leader is left to demote, which is its successor's job.
-  if (going.length > 0 && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
-  const standby = standIn(view, voters)
-  if (standby !== undefined) return { type: 'change', change: { type: 'v', nodeId: standby.raftId } }
-  const isFull = responsive.size >= (view.floor ?? conf.voters.length)
-  const forgotten = managers.find((each) => !voters.includes(each) && isForgotten(each, isFull))
-  return forgotten && { type: 'remove', member: forgotten, successor: forgotten.successors[0] }
+/** Promoting first would enlarge the quorum while a voter is missing, so the successor's crash would cost it. */
+function goesBeforeSuccessor({ state }: Candidate): boolean {
+  return state === 'absent'
 }
 
-/** The voters that may lose their vote, the least useful first. */
-function dispensable(
-  { conf, floor, hasStandbys }: VotesView,
-  voters: readonly ObservedManager[],
-  mayGo: (voter: ObservedManager) => boolean,
-): readonly ObservedManager[] {
-  const stuck = voters.filter((each) => each.isStopping && each.isResponsive && !mayGo(each))
-  if (floor !== undefined && conf.voters.length > floor) {
-    // If the quorum needs a voter that is about to stop, a silent voter goes first, however short its silence.
-    const silent = stuck.length > 0 ? voters.filter(({ isResponsive }) => !isResponsive) : []
-    return [
-      ...voters.filter((each) => isGone(each) || each.missedPromotion),
-      ...voters.filter(({ isStopping }) => isStopping),
-      ...silent,
-    ]
-  }
-  const lost = voters.filter((each) => each.isEphemeral && isGone(each))
-  // Two voters that can never return would end a cluster of three. Here the floor protects nothing.
-  if (stuck.some(({ isEphemeral }) => isEphemeral)) return lost
-  if (floor !== undefined || hasStandbys) return []
-  return lost.filter(({ successors }) => successors.some((id) => conf.voters.includes(id)))
+/** Whether the voters are the chosen ones. */
+export function isAtRest({ voters }: Electorate, chosen: readonly number[]): boolean {
+  return chosen.length === voters.length && chosen.every((id) => voters.includes(id))
 }
 
-/** The stopping voters that give up their vote even below the floor. */
-function resigning({ conf, isSingle }: VotesView, voters: readonly ObservedManager[]): readonly ObservedManager[] {
-  const isHandOver = isSingleHandOver(isSingle, conf.voters.length)
-  return voters.filter(({ isStopping, isResponsive, isEphemeral }) => isStopping && isResponsive && (isEphemeral || isHandOver))
-}
-
-/** A standby that takes the vote of an absent voter, which can then be demoted. */
-function standIn(
-  { conf, managers, floor, hasStandbys }: VotesView,
-  voters: readonly ObservedManager[],
-): ObservedManager | undefined {
-  if (!hasStandbys || floor !== conf.voters.length || !voters.some((each) => each.isStopping || isGone(each))) return undefined
-  return managers.find((each) => conf.learners.includes(each.raftId) && each.isResponsive && each.isCaughtUp && !each.isStopping)
-}
-
-/** A crashed manager with a directory gets the full time, because its supervisor is likely to restart it. */
-function isGone({ isResponsive, isStopping, isEphemeral, hasDied, silence }: ObservedManager): boolean {
-  return !isResponsive && (silence !== 'short' || isStopping || (isEphemeral && hasDied))
-}
-
-/** A silent manager that nobody replaced may only be paused or cut off, so it can still return. */
-function isForgotten(manager: ObservedManager, isFull: boolean): boolean {
-  const { isEphemeral, successors, hasDied, hasStopped, isStopping, silence } = manager
-  // A stopping manager may only be busy with its last jobs, which a removal would abort.
-  if (!isEphemeral || !isGone({ ...manager, isStopping: hasStopped })) return false
-  return successors.length > 0 || silence === 'day' || (isFull && silence === 'long' && (hasDied || isStopping))
+/** While votes are held back from newcomers, the oldest majority starts and proves its version. The others wait for that. */
+export function isHeldBack(view: Electorate, raftId: number): boolean {
+  const running = runningOf(view)
+  const seats = largestOdd(running.length)
+  return view.rule === 'auto' && view.voters.length < seats && running.findIndex((each) => each.raftId === raftId) * 2 > seats
 }

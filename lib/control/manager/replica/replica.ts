@@ -3,7 +3,6 @@
  * between the two encrypts (seals) the log and the snapshots.
  */
 import { SkeinError } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
 import { LogSealing, RecordSealer, sealedExtraBytes } from '../../../protocol/security/index.js'
 import { commandBytesMax, Store } from '../../../protocol/store/index.js'
 import { RaftRunner } from '../../../raft/runner/index.js'
@@ -66,8 +65,7 @@ export async function openReplica(options: ReplicaOptions): Promise<StoreReplica
       },
     }),
     stateMachine: new EncryptedMachine(store, log, new RecordSealer('snapshots', sealing)),
-    entriesOf: (commands) =>
-      supports(store.view().cluster, 'sealedBatches') ? log.sealBatch(commands) : commands.map((each) => log.seal(each)),
+    entriesOf: (commands) => log.sealBatch(commands),
     deduplicates: true,
     transport: links,
     clock,
@@ -75,6 +73,7 @@ export async function openReplica(options: ReplicaOptions): Promise<StoreReplica
     tickMs,
     electionTicks,
     restsWhenIdle: true,
+    waitsForStandby: true,
     // A restart replays the log before the JIT has warmed up, so snapshots are taken early. Under full load they are not, because
     // that would cost a fifth of the write throughput.
     snapshotEveryEntries: 50_000,

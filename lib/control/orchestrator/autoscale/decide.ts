@@ -29,8 +29,6 @@ export interface ScalableService {
   readonly lacksStandIn?: boolean
   /** A new version has not yet run successfully, and needs a replica to do so. */
   readonly isOnTrial: boolean
-  /** Why a node could not wake the service. */
-  readonly wakeBlocker: string | undefined
   /** Undefined if the namespace has capacity for that many replicas. */
   overQuota(replicas: number): string | undefined
 }
@@ -123,7 +121,7 @@ export function decideCount(
     replicas: most,
     reason: reasonFor(service, { wanted, bounded, latest, peak }),
     obstacle: quota !== undefined || nowMs - history.found.sinceMs >= obstacleMs ? found : count.obstacle,
-    maySleep: autoscale.min === 0 && peak.replicas === 0 && !service.isOnTrial && service.wakeBlocker === undefined,
+    maySleep: autoscale.min === 0 && peak.replicas === 0 && !service.isOnTrial,
     history,
   }
 }
@@ -136,12 +134,9 @@ function historyAt(was: ScalingHistory | undefined, { replicas, obstacle }: Auto
   return { peaks, replicas, found, cpuHighSinceMs: undefined }
 }
 
-function decideAsleep(
-  { isOnTrial, wakeBlocker, autoscale, backlog }: ScalableService,
-  history: ScalingHistory,
-): AutoscaleDecision {
+function decideAsleep({ isOnTrial, autoscale, backlog }: ScalableService, history: ScalingHistory): AutoscaleDecision {
   const byJob = (backlog?.jobs ?? 0) > 0 ? `woken by a job in queue ${autoscale.queue?.name}` : ''
-  const reason = wakeBlocker ?? (isOnTrial ? 'woken to prove a new version' : byJob)
+  const reason = isOnTrial ? 'woken to prove a new version' : byJob
   return { replicas: reason === '' ? 0 : 1, reason, obstacle: undefined, maySleep: false, history }
 }
 
@@ -158,7 +153,7 @@ function withinQuota({ name, count, overQuota }: ScalableService, wanted: number
 }
 
 function obstacleOf(service: ScalableService, missing: string | undefined, wanted: number): ScalingObstacle | undefined {
-  const { name, autoscale, running, wakeBlocker } = service
+  const { name, autoscale, running } = service
   // A slow start is no obstacle while its clients still wait.
   const isOverdue = (service.countAgeMs ?? 0) + obstacleMs >= (autoscale.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs)
   if (autoscale.min === 0 && running === 0 && isOverdue)
@@ -169,9 +164,7 @@ function obstacleOf(service: ScalableService, missing: string | undefined, wante
       kind: 'max',
       text: `the load needs more than the ${autoscale.max} replicas of max; raise it with skein service autoscale ${name} --max N`,
     }
-  return autoscale.min === 0 && wakeBlocker !== undefined
-    ? { kind: 'sleep', text: `${name} cannot sleep: ${wakeBlocker}` }
-    : undefined
+  return undefined
 }
 
 function reasonFor(

@@ -5,7 +5,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { supports } from '../../../model/capabilities.js'
 import { dataOf } from '../../../model/data/volume.js'
 import type { ParkedSlot } from '../../../model/spec/autoscale.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
@@ -30,7 +29,7 @@ export function hasSlotData({ id, imageVolumesVersion }: Service, spec: Resolved
 export function parkingOps({ view, service, spec }: RolloutContext, surplus: readonly Task[]): readonly Op[] {
   const { id, parked = [] } = service
   const parks = surplus.length > 0 && !spec.mode.isGlobal && isToBeParked(service, spec, surplus)
-  if ((!parks && parked.length === 0) || !supports(view.cluster, 'parkedSlots')) return []
+  if (!parks && parked.length === 0) return []
   const withNode = (slot: number): readonly ParkedSlot[] => {
     const { node: on = '', specVersion = 0 } = lastRunOf(view, id, slot) ?? {}
     const node = view.node(on)
@@ -51,8 +50,7 @@ export function parkingOps({ view, service, spec }: RolloutContext, surplus: rea
 export function parkedForBackup(view: StoreView, service: Service): Service {
   const { id, parked = [] } = service
   const spec = view.spec(id, service.specVersion)
-  if (!spec || spec.mode.isGlobal || spec.mode.job || !hasSlotData(service, spec) || !supports(view.cluster, 'parkedSlots'))
-    return service
+  if (!spec || spec.mode.isGlobal || spec.mode.job || !hasSlotData(service, spec)) return service
   const live = [...slotsOf(view, id)].filter(({ tasks }) => tasks.some(({ desired }) => desired !== 'remove'))
   if (parked.length > 0 || live.every(({ number }, at) => number === at + 1)) return service
   const slots = live.map(({ number: slot }) => {

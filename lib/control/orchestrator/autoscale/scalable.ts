@@ -5,7 +5,6 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { keyIn } from '../../../model/apps/lease.js'
-import { nodeLacks } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { minReplicasAwake, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -35,15 +34,11 @@ const ordinaryStartMs = 2_000
 /** For this long after growth, a rising rate of requests counts as the same surge. */
 export const surgeMs = 10_000
 
-/**
- * @param nowMs The leader's time.
- * @param wakeBlocker Why sleeping services could not be woken now, if there is a reason.
- */
+/** @param nowMs The leader's time. */
 export function scalableOf(
   view: StoreView,
   service: Service,
   nowMs: number,
-  wakeBlocker: string | undefined,
   reports = instantReports,
 ): ScalableService | undefined {
   const { id, spec, autoscaled: count, rollout } = service
@@ -84,7 +79,6 @@ export function scalableOf(
       autoscale.max > 1 &&
       lacksStandIn(new TaskRanking(view, service, nowMs, reports), nowMs),
     isOnTrial: isRolling || !isProven(service),
-    wakeBlocker,
     overQuota(replicas) {
       try {
         admitService(view, { id, spec, resolved: withReplicas(resolved, replicas), isRescue: false })
@@ -117,17 +111,6 @@ function backlogIn({ queues }: StoreView, key: string, nowMs: number): QueueBack
   const { completed = 0, failed = 0, settings } = record ?? {}
   const withinRate = record === undefined ? jobs : queues.index(key).count('active') + Math.max(1, startsLeft(record, nowMs))
   return { jobs, ended: completed + failed, concurrencyMax: Math.min(settings?.concurrencyMax ?? jobs, withinRate) }
-}
-
-/**
- * Why no service may sleep now, if there is a reason: a proxy of an earlier release would respond with 503 instead of waking it.
- */
-export function wakeBlockerOf(view: StoreView): string | undefined {
-  // Waking needs feature level 5 on every live node.
-  for (const node of view.nodes())
-    if (node.state !== 'down' && nodeLacks(node, 'wakeOnRequest'))
-      return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`
-  return undefined
 }
 
 export function countOp({ id, version, autoscaled }: Service, to: number, reason: string, obstacle?: ScalingObstacle): Op {

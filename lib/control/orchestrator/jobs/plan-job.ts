@@ -6,6 +6,7 @@
 
 import { earlier } from '../../../base/clock.js'
 import type { Service } from '../../../model/spec/service.js'
+import { isSkipped } from '../../../model/tasks/short-runs.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { fencedUntilMs, type NodeSilence } from '../fencing.js'
@@ -16,7 +17,7 @@ import { startGateOf } from '../start-conditions.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { runningMigrationOf, runPermitOf } from './migration.js'
-import { isSkipped, nextSlots, readRun, type ServiceRun, settledRunOf } from './run.js'
+import { nextSlots, readRun, type ServiceRun, settledRunOf } from './run.js'
 
 /** Yields empty steps so that the caller can pause a long plan. The last step carries all operations. */
 export function* planJob(view: StoreView, job: Service, nowMs: number, silence: NodeSilence): Generator<PlanStep, void> {

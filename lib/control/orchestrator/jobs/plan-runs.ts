@@ -4,7 +4,6 @@
  * parent service starts.
  */
 
-import { supports } from '../../../model/capabilities.js'
 import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
 import { isPaused } from '../../../protocol/store/resources/cluster/rebuild.js'
@@ -26,7 +25,7 @@ export function* planJobRuns(view: StoreView, instant: ScheduleTime): Generator<
     const { mode, labels = {} } = job.spec
     const parent = labels[preDeployLabels.service]
     // A one-off job is gone soon after its only run, so it needs a record only for a deadline.
-    const hasHistory = supports(view.cluster, 'jobRuns') && (!isOneOff(job.spec) || mode?.deadlineMs !== undefined)
+    const hasHistory = !isOneOff(job.spec) || mode?.deadlineMs !== undefined
     const run = hasHistory || mode?.schedule !== undefined ? yield* readRun(view, job, instant.nowMs) : undefined
     if (view.service(id) !== job) continue
     if (hasHistory) yield historyStep(view, job, run, instant.nowMs)

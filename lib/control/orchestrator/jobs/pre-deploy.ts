@@ -3,9 +3,7 @@
  * its own, so that its task is never mistaken for a replica.
  */
 
-import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
 import { oneOffSpec, preDeployLabels, preDeployNameOf } from '../../../model/spec/one-off.js'
 import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -14,7 +12,7 @@ import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
 import { taskFailureText, taskStatus } from '../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import { preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
+import { preDeployJobIdOf, preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
 import { resolveIn } from '../../../protocol/store/resources/service/resolve-in.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
@@ -26,7 +24,7 @@ const timeoutDefaultMs = specFields.preDeploy.fields.timeoutMs.default
 
 /** True if the job runs the command of the service's current version. */
 export function isAwaited(job: Service, service: Service): boolean {
-  return job.id === jobIdOf(service)
+  return job.id === preDeployJobIdOf(service)
 }
 
 /** The record of the cancellation, if a stop has interrupted the command of the service's current version. */
@@ -56,10 +54,7 @@ export function preDeployGate(view: StoreView, service: Service): StartGate {
   const cancelled = cancellationOf(job)
   if (cancelled) return { state: 'failed', reason: cancelled.why ?? '' }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskFailureText(failed)}`, task: failed }
-  if (run?.succeeded.length) {
-    const output = supports(view.cluster, 'preDeployOutput') && { job: job.id }
-    return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion, ...output }] }
-  }
+  if (run?.succeeded.length) return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion, job: job.id }] }
   const isStuck = view.taskCounts(job.id).pendingCount > 0
   return { state: 'wait', reason: isStuck ? `${reason}, which has no node yet` : reason, isStuck }
 }
@@ -82,7 +77,7 @@ function planJobCreation(
   { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy,
   reason: string,
 ): StartGate {
-  const [id, name] = [jobIdOf(service), preDeployNameOf(service)]
+  const [id, name] = [preDeployJobIdOf(service), preDeployNameOf(service)]
   const namesake = view.serviceByName(name, service.namespace)
   if (namesake !== undefined && namesake.spec.labels?.[preDeployLabels.service] === undefined) {
     return { state: 'failed', reason: `the pre-deploy task needs the name ${name}; remove the service of that name` }
@@ -96,12 +91,4 @@ function planJobCreation(
   } catch (error) {
     return { state: 'failed', reason: `the pre-deploy task cannot be created: ${messageOf(error)}` }
   }
-}
-
-/** The id is derived from the service's version, so that every leader finds the same job. */
-function jobIdOf({ id, specVersion, spec }: Service): string {
-  return createHash('sha256')
-    .update(JSON.stringify([id, specVersion, spec.preDeploy]))
-    .digest('hex')
-    .slice(0, 12)
 }

@@ -1,17 +1,18 @@
 /**
  * Keeps a job's stored run history (`runs`) in step with its tasks, and times a run out at its deadline. A run is one execution
- * of the job, identified by its spec version. A run is skipped if a stack rollback has restored the job's spec without running
- * it. Needs feature level 5.
+ * of the job, identified by its spec version. A run is skipped if a rollback or a restore has written the job's spec without running
+ * it.
  */
 
 import { truncateEventText } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'
+import { isSkipped } from '../../../model/tasks/short-runs.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { JobOp } from '../../../protocol/store/resources/service/job-ops.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { runningMigrationOf } from './migration.js'
-import { isSkipped, outcomeOf, type ServiceRun } from './run.js'
+import { outcomeOf, type ServiceRun } from './run.js'
 
 type Recorded = Extract<JobOp, { op: 'job.record' }>['run']
 
@@ -54,7 +55,7 @@ function currentStep(job: Service, run: ServiceRun, nowMs: number): PlanStep {
     const { state } = outcome
     const end = state === 'failed' ? { state, why: truncateEventText(outcome.reason), exitCode: outcome.exitCode } : { state }
     if (isOpen) return record(end)
-    // The run may have begun below level 5, or may have ended between two passes.
+    // The run may have begun under an old release that kept no history, or may have ended between two passes.
     const isUnrecorded =
       last?.specVersion !== specVersion && [...run.succeeded, ...run.failed].some((task) => task.specVersion === specVersion)
     return isUnrecorded || last?.state === 'running' ? record({ state: 'running' }, end) : emptyStep

@@ -5,6 +5,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { overdueOf, type RunRecord } from '../../../model/tasks/job-run.js'
+import { isSkipped } from '../../../model/tasks/short-runs.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
@@ -49,11 +50,6 @@ export function runVersionOf(view: StoreView, service: Service): RunVersion | un
   const specVersion = service.spec.mode?.schedule === undefined ? service.specVersion : (service.restartedVersion ?? 0)
   const spec = view.spec(service.id, specVersion)
   return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
-}
-
-/** True if a stack rollback has restored the job's spec without a run. */
-export function isSkipped({ reverted, specVersion }: Service): boolean {
-  return reverted?.specVersion === specVersion && reverted.isSkipped
 }
 
 const settledRuns = new WeakMap<TaskCounts, { readonly job: Service; readonly revision: number; readonly run: ServiceRun }>()

@@ -3,9 +3,7 @@
  * it. The last time that was served or skipped is stored, so a new leader neither repeats nor drops a run.
  */
 
-import { hourMs } from '../../../base/clock.js'
 import { cronFault, nextCronMs, timezoneFault } from '../../../model/apps/cron.js'
-import { supports } from '../../../model/capabilities.js'
 import { legacyServiceText, serviceReasonOf } from '../../../model/legacy-text/service.js'
 import type { ResolvedSchedule } from '../../../model/spec/mode.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -13,12 +11,6 @@ import type { Op } from '../../../protocol/store/command.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { emptyStep, type PlanStep } from '../plan.js'
 import { outcomeOf, type ServiceRun } from './run.js'
-
-/**
- * Below feature level 5 no record says which times were served. After a correction of the clock by up to this much, the job then
- * waits, so that no time is served twice.
- */
-const setBackMaxMs = 3 * hourMs
 
 /**
  * One instant on both clocks. Records carry the leader's time (`nowMs`), which never goes back. Schedules follow the wall clock.
@@ -44,23 +36,20 @@ export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | un
   const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined) return emptyStep
-  const hasRecords = supports(view.cluster, 'jobRuns')
   const outcome = run && schedule.overlap === 'skip' ? outcomeOf(run) : undefined
   const aheadMs = nowMs - wallMs
   const busyUntilMs = outcome?.state === 'running' ? Number.POSITIVE_INFINITY : (outcome?.endedAtMs ?? updatedAtMs) - aheadMs
-  if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return emptyStep
-  const [servedMs, updatedMs] = [servedUntilMs(job, instant, hasRecords), onWallClock(updatedAtMs, instant)]
+  const [servedMs, updatedMs] = [servedUntilMs(job, instant), onWallClock(updatedAtMs, instant)]
   // All times skipped during one suspension are recorded only once.
   const isRecorded = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
   if (schedule.suspended && isRecorded && servedMs > updatedMs) return emptyStep
-  let fromMs = nextTime(schedule, Math.max(hasRecords ? updatedMs : busyUntilMs, servedMs))
+  let fromMs = nextTime(schedule, Math.max(updatedMs, servedMs))
   // A time that has had its run under a wrong clock gets no second one.
   while (fromMs !== undefined && runs.some(({ scheduledForMs }) => scheduledForMs === fromMs)) fromMs = nextTime(schedule, fromMs)
   if (fromMs === undefined) return emptyStep
   if (fromMs > wallMs) return { ops: [], wakeAtMs: fromMs + aheadMs }
   const now = (...ops: readonly Op[]): PlanStep => ({ ops, wakeAtMs: undefined })
   const start = { op: 'job.start', id, specVersion, wallMs } as const
-  if (!hasRecords) return now(start)
   const skip = (untilMs: number, why: string): Op => ({
     op: 'job.skip',
     id,
@@ -74,9 +63,8 @@ export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | un
 }
 
 /** The time up to which the schedule has been served or skipped. After the clock was set back, that is the start of the last run. */
-function servedUntilMs({ scheduledAtMs = 0, runs = [] }: Service, instant: ScheduleTime, hasRecords: boolean): number {
+function servedUntilMs({ scheduledAtMs = 0, runs = [] }: Service, instant: ScheduleTime): number {
   const { wallMs } = instant
-  if (!hasRecords) return scheduledAtMs > wallMs + setBackMaxMs ? 0 : scheduledAtMs
   const served = runs.map(({ scheduledForMs = 0 }) => scheduledForMs).filter((forMs) => forMs <= wallMs)
   return Math.max(scheduledAtMs <= wallMs ? scheduledAtMs : onWallClock(runs.at(-1)?.startedAtMs ?? 0, instant), ...served)
 }

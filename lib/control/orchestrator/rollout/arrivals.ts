@@ -4,7 +4,6 @@
  * `service.arrived`.
  */
 
-import { supports } from '../../../model/capabilities.js'
 import { effectiveHealth } from '../../../model/spec/health.js'
 import type { Service } from '../../../model/spec/service.js'
 import { restoresGood } from '../../../model/tasks/rollout.js'
@@ -22,8 +21,7 @@ import { isCurrent } from '../update.js'
  * replaces.
  */
 export function awaitedPortsOf(view: StoreView, service: Service, task: Task, successor: Task): readonly TaskPort[] {
-  if (!supports(view.cluster, 'portChecks') || service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle))
-    return []
+  if (service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle)) return []
   if (task.specVersion !== successor.specVersion && !isCurrent(view, task)) return []
   // A version that has never accepted a connection has no clients to lose, unless a rollback has restored it as a working
   // version.

@@ -8,7 +8,6 @@
  * stop-first.
  */
 
-import { supports } from '../../../model/capabilities.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
@@ -55,7 +54,7 @@ export function decideCanary(
   summary: SlotSummary,
   counted: CanaryTraffic | undefined,
 ): CanaryDecision {
-  const { view, service, spec, policy } = context
+  const { service, spec, policy } = context
   // Ignore counts from an earlier window, and counts that may include errors caused by an outage.
   const traffic = counted?.period === periodOf(service) && !countsOutage(context) ? counted : undefined
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
@@ -109,8 +108,7 @@ export function decideCanary(
   const isAbsent = tasks.length === 0
   if (canary.stage === 'starting') {
     if (isOnTrial) return { type: 'waits', reason: isAbsent ? noSlot : startsText(canaries) }
-    // Older managers cannot store a reason in this stage, so that needs the capability `absentCanaries`.
-    return { type: 'watching', sinceMs, ...(isAbsent && supports(view.cluster, 'absentCanaries') && { reason: noSlot }) }
+    return { type: 'watching', sinceMs, ...(isAbsent && { reason: noSlot }) }
   }
   // Undefined for a manual canary.
   const atMs = promotionAtMs(service, canary)

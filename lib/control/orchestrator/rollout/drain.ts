@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
@@ -24,8 +23,7 @@ import { policyOf, policyOfSpec } from './policy.js'
  * @param by The requesting node, if a node drains itself. It may not prolong an operator's drain.
  * @param holdMs How long tasks run that no other node can take.
  */
-export function drainOps(view: StoreView, node: Node, by: string | undefined, holdMs: number | undefined): readonly Op[] {
-  if (!supports(view.cluster, 'timedDrains')) return []
+export function drainOps(node: Node, by: string | undefined, holdMs: number | undefined): readonly Op[] {
   if (node.availability === 'drain' && (holdMs === undefined || by !== undefined)) return []
   return [{ op: 'node.drain', id: node.id, timeoutMs: holdMs ?? defaultDrainTimeoutMs, isHolding: holdMs !== undefined }]
 }

@@ -92,9 +92,7 @@ function* playRelease(
     return { name, action: spec ? 'write' : 'prune', ...(spec && { spec }), ...(found && { found }) }
   }
   const services = [...[...specs, ...unbuilt].map((spec) => intended(spec.name, spec)), ...pruned.map((name) => intended(name))]
-  // `sharesAddresses` plans as the leader does: a service may declare a route or port that another service of its stack still
-  // has.
-  const planner = new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses: true })
+  const planner = new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false })
   const plans = new Map<string, ServicePlan>()
   for (const step of planner.steps()) {
     if (!('name' in step)) continue
@@ -233,7 +231,7 @@ class SimulatedCluster {
   *drain(node: Node): Generator<void, readonly DrainedService[]> {
     const tables = this.#tables
     const ids = new Set([...tables.tasksOfNode(node.id)].filter(isMeantToRun).map(({ service }) => service))
-    this.#apply([{ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(tables, node, undefined, undefined)])
+    this.#apply([{ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(node, undefined, undefined)])
     const plans: DrainedService[] = []
     for (const { id, spec, specVersion, namespace } of [...ids].flatMap((id) => tables.service(id) ?? [])) {
       const log = new StepLog(tables, id)

@@ -2,7 +2,7 @@
  * Decides whether a service's current version is proven: at least one task has run it for the monitor period (`monitorMs`), or
  * has completed. Automatic rollbacks return to such a version.
  */
-import { supports } from '../../../model/capabilities.js'
+
 import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
 import type { NodeSilence } from '../fencing.js'
 import { emptyStep, type PlanStep } from '../plan.js'
@@ -33,10 +33,9 @@ export function proofOf(
  * restart or a restore.
  */
 export function planProof(context: RolloutContext, summary: SlotSummary, silence: NodeSilence): PlanStep {
-  const { view, service, nowMs } = context
+  const { service, nowMs } = context
   const { id, specVersion, rollout } = service
-  if (!supports(view.cluster, 'provenVersions') || isProven(service) || (rollout !== undefined && !hasEnded(rollout)))
-    return emptyStep
+  if (isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return emptyStep
   // A version proves nothing while its network has a broken tunnel.
   if (context.ranking.isCutOff) return emptyStep
   const proof = proofOf(context, summary, silence)

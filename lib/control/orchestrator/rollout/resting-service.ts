@@ -1,10 +1,10 @@
 /** Recognises the services whose plan is certain to be empty, so that a deploy does not pay for planning all the others. */
 import { channel } from 'node:diagnostics_channel'
-import { supports } from '../../../model/capabilities.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import { hasEnded, isProven, trialFromMs } from '../../../model/tasks/rollout.js'
+import { isSkipped } from '../../../model/tasks/short-runs.js'
 import { stopOf } from '../../../protocol/store/resources/service/stopped.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
@@ -43,8 +43,9 @@ export function isResting(view: StoreView, service: Service, nowMs: number, repo
 /** True for a replicated service that has no operation in progress, and whose plan depends on no other service. */
 function needsOnlyReplicas(view: StoreView, service: Service, { mode, placement }: ResolvedServiceSpec): boolean {
   const { spec, rollout } = service
-  if (!supports(view.cluster, 'rollouts') || mode.isGlobal || mode.job !== undefined) return false
+  if (mode.isGlobal || mode.job !== undefined) return false
   if (!isProven(service) || (rollout !== undefined && !hasEnded(rollout)) || openCanaryOf(service)) return false
-  if (stopOf(view, service) || service.starting || service.cancelled || service.parked || service.rebalance) return false
+  if (stopOf(view, service) || service.starting || service.cancelled || isSkipped(service) || service.parked || service.rebalance)
+    return false
   return !(spec.dependsOn?.length || spec.preDeploy || spec.availability || placement.with || placement.apartFrom)
 }

@@ -3,7 +3,7 @@
  * counted. Only the other, restless slots are read one by one. The counts come from the store's index, in which a cohort is a
  * service's tasks of one version, and a share is the part of a cohort on one node.
  */
-import { supports } from '../../../model/capabilities.js'
+
 import { hasEnded, trialFromMs } from '../../../model/tasks/rollout.js'
 import {
   type NodeVersionTasks,
@@ -115,7 +115,7 @@ function witnessesOf(
 function isStable({ view, service, freshness }: RolloutContext, taskCounts: TaskCounts): boolean {
   const { newByVersion } = taskCounts
   if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion) || service.rebalance?.state === 'moving') return false
-  if (!supports(view.cluster, 'rollouts') || (service.rollout !== undefined && !hasEnded(service.rollout))) return false
+  if (service.rollout !== undefined && !hasEnded(service.rollout)) return false
   for (const share of sharesOf(taskCounts))
     if (share.meantToRun > 0 && (nodeIsLost(view, share) || mustLeave(view, share) || !freshness.isCurrent(share))) return false
   return true

@@ -18,6 +18,9 @@ import { claimPorts } from '../../../protocol/store/resources/service/published-
 import { resolveIn } from '../../../protocol/store/resources/service/resolve-in.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { type CarriedSetting, carrySettings } from './carry-settings.js'
+import { withPresentSecrets } from './present-secrets.js'
+
+type Cause = RollbackCause & { readonly revertAccessRules?: boolean | undefined }
 
 export interface RestoredSpec {
   readonly spec: ServiceSpec
@@ -33,7 +36,7 @@ const singleTriesMax = 100
  * `['routes', 'example.com/', 'allow']`. With `madeVersion`, the change added or removed ports of the tasks, and so began a
  * version of its own.
  */
-export function restoredSpec(view: StoreView, service: Service, cause: RollbackCause): RestoredSpec {
+export function restoredSpec(view: StoreView, service: Service, cause: Cause): RestoredSpec {
   const changes = changesSince(view, service, cause.to)
   // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.
   if (differsInVersion(view, service, cause.to)) {
@@ -56,15 +59,16 @@ function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, rejecti
   return claimsOf(spec).bound.some((claim) => !tried.some((other) => portsCollide(claim, other)))
 }
 
-function restoredWith(view: StoreView, service: Service, cause: RollbackCause, changes: readonly CarriedSetting[]): RestoredSpec {
+function restoredWith(view: StoreView, service: Service, cause: Cause, changes: readonly CarriedSetting[]): RestoredSpec {
   const { id, spec: present, kept } = service
-  const source = view.spec(id, cause.to)?.source ?? present
+  const isRescue = cause.failure !== undefined
+  const stored = view.spec(id, cause.to)?.source ?? present
+  // A rescue returns to the tasks that still run. The new value of a secret may be what has failed.
+  const source = isRescue ? stored : withPresentSecrets(view, service.namespace, stored)
   const guarded = (some: readonly CarriedSetting[]) =>
     checked(view, service, cause, keepingGuards(present.routes, carrySettings(source, some), source))
-  const isRescue = cause.failure !== undefined
-  // An access rule may be removed only by a manual rollback, whose warning somebody reads, and only if the history shows that the
-  // rule came with a version.
-  const mayOpen = !isRescue && kept?.find(({ specVersion }) => specVersion === cause.to)?.isTracked
+  // An access rule is removed only on request, and only if the history shows that the rule came with a version.
+  const mayOpen = cause.revertAccessRules && kept?.find(({ specVersion }) => specVersion === cause.to)?.isTracked
   const fullSpec = mayOpen
     ? checked(view, service, cause, guardingReturned(present, carrySettings(source, changes), source))
     : guarded(changes)

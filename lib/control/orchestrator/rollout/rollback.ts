@@ -14,14 +14,16 @@ import type { Op } from '../../../protocol/store/command.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { differsInVersion, restoredSpec } from './restored-spec.js'
 
+type AccessRules = { readonly revertAccessRules?: boolean | undefined }
+
 /**
  * A rollback that an operator asks for. Without `to`, it restores the last good version that differs.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION
  */
-export function requestedRollback(view: StoreView, service: Service, to: number | undefined): Op {
+export function requestedRollback(view: StoreView, service: Service, to: number | undefined, o: AccessRules = {}): Op {
   const { spec, kept = [] } = service
   const numbers = kept.map(({ specVersion }) => specVersion)
-  const target = to ?? defaultTarget(view, service)
+  const target = to ?? defaultTarget(view, service, o)
   if (target === undefined || kept.length === 0) {
     const hint =
       kept.length === 0
@@ -30,7 +32,7 @@ export function requestedRollback(view: StoreView, service: Service, to: number 
     const message = `rollback: service ${spec.name} has no earlier version to return to; ${hint}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier version', reason: 'no-rollback' })
   }
-  if (numbers.includes(target)) return rollbackOp(view, service, { to: target })
+  if (numbers.includes(target)) return rollbackOp(view, service, { to: target }, o)
   const message = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'to', got: target })
 }
@@ -74,7 +76,7 @@ export function promotionOps(service: Service): readonly Op[] {
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where a script's `deploy || rollback` would
  * go back one version too far
  */
-function defaultTarget(view: StoreView, service: Service): number | undefined {
+function defaultTarget(view: StoreView, service: Service, o: AccessRules): number | undefined {
   const { spec, rollout, kept = [] } = service
   // A rollback is dismissed once the service has been deployed or scaled again.
   if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {
@@ -84,13 +86,13 @@ function defaultTarget(view: StoreView, service: Service): number | undefined {
   // A service that never had replicas has no good version to prefer.
   const wanted = lastGood(kept) === undefined ? 'unproven' : 'good'
   const numbers = kept.flatMap(({ specVersion, verdict }) => (verdict === wanted ? specVersion : []))
-  const changesSpec = (to: number): boolean => !isDeepStrictEqual(restoredSpec(view, service, { to }).spec, spec)
+  const changesSpec = (to: number): boolean => !isDeepStrictEqual(restoredSpec(view, service, { to, ...o }).spec, spec)
   return numbers.findLast((to) => differsInVersion(view, service, to) && changesSpec(to)) ?? numbers.findLast(changesSpec)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota */
-export function rollbackOp(view: StoreView, service: Service, rollback: RollbackCause): Op {
-  const { spec, rejection } = restoredSpec(view, service, rollback)
+export function rollbackOp(view: StoreView, service: Service, rollback: RollbackCause, o: AccessRules = {}): Op {
+  const { spec, rejection } = restoredSpec(view, service, { ...rollback, ...o })
   if (rejection === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
   const message = `version ${rollback.to} of ${spec.name} cannot be restored: ${rejection.message}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rollback', reason: 'no-rollback' }, { cause: rejection })

@@ -5,7 +5,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { supports } from '../../../model/capabilities.js'
 import type { Service } from '../../../model/spec/service.js'
 import { lastGood, type Rollout } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task } from '../../../model/tasks/task.js'
@@ -22,10 +21,7 @@ import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext, type VersionTrial } from './context.js'
 import { placementMs } from './policy.js'
 
-/**
- * The most trial slots that are stored. Further ones are recognised by their tasks, as they are without the capability
- * `trialSlots`.
- */
+/** The most trial slots that are stored. Further ones are recognised by their tasks. */
 const storedMax = 100
 
 /**
@@ -75,8 +71,8 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
 }
 
 /** Stores the slots, because ended tasks do not show which slot had the trial. */
-export function trialOps({ view, service: { id, rollout }, trial }: RolloutContext): readonly Op[] {
-  if (rollout === undefined || trial === undefined || !supports(view.cluster, 'trialSlots')) return []
+export function trialOps({ service: { id, rollout }, trial }: RolloutContext): readonly Op[] {
+  if (rollout === undefined || trial === undefined) return []
   const slots = [...new Uint32Array(trial.slots).sort().subarray(0, storedMax)]
   return isDeepStrictEqual(slots, rollout.trialSlots ?? [])
     ? []

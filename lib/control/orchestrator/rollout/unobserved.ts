@@ -2,7 +2,7 @@
  * Stores the fact that an outage, such as that of a container engine, kept a new version's tasks from being observed. The nodes'
  * reports of such gaps exist only in the leader's memory, but later rollbacks, the proxies and a new leader also need to know.
  */
-import { supports } from '../../../model/capabilities.js'
+
 import { isProven, wasUnobserved } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -33,7 +33,7 @@ function isUnrecorded({ service }: RolloutContext, endMs: number): boolean {
  * or the version has already proved stable.
  */
 function outageEndMs({ view, service, reports, canary }: RolloutContext): number | undefined {
-  if (isProven(service) || !supports(view.cluster, 'unobservedTasks')) return undefined
+  if (isProven(service)) return undefined
   const first = service.rollout?.specVersion ?? 0
   const ends: number[] = []
   // A node that is down never closes its gaps.

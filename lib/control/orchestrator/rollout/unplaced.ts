@@ -5,7 +5,7 @@ import { lacksDocker, noDockerAdvice } from '../../../model/nodes/no-docker.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { stackMoveCommand } from '../../../model/stacks/stack-node.js'
 import type { Unplaced } from '../../../model/tasks/service-plan.js'
-import { followedStackOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
+import { followedStackOf } from '../../../protocol/store/resources/stack/queries.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { capacityFor, type PlacementReason, type PlacementReport, placementBlocker, summaryOf } from '../../../scheduler/index.js'
@@ -53,7 +53,7 @@ function remedyFor(
   // A stack in Compose mode keeps its services on one node.
   const stack = followedStackOf(view, spec)
   const isAway = stack !== undefined && view.nodeByName(stack.node)?.availability !== 'active'
-  if (isAway && stacksMayMove(view)) return `move the stack with its data (${stackMoveCommand(stack)})`
+  if (isAway) return `move the stack with its data (${stackMoveCommand(stack)})`
   const volume = reasons.find((reason) => reason.kind === 'volume')
   if (volume !== undefined)
     return `let the task run on ${volume.owner.nodeName}, which has the ${describeData(volume.owner.volume)}, or move the data (skein volume move)`

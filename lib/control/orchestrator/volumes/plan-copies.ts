@@ -5,7 +5,6 @@
 
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
 import type { TransferPlan } from '../../../model/data/transfer.js'
 import { isActive } from '../../../model/data/transfer.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
@@ -79,7 +78,6 @@ export function* planCopies(
 
 /** A second engine that is merely down or drained still counts, so that its absence shows as failed snapshots. */
 function isOnlyEngine(view: StoreView, { id }: Node): boolean {
-  if (!supports(view.cluster, 'localSnapshots')) return false
   return [...view.nodes()].every((node) => node.id === id || engineDriverOf(node) === undefined)
 }
 

@@ -4,10 +4,8 @@
  * volumes or directories concerned.
  */
 
-import { levelFor } from '../../../model/capabilities.js'
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData } from '../../../model/data/volume.js'
-import { nodeSupports } from '../../../model/level.js'
 import { driverBlocker, engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
@@ -21,7 +19,7 @@ import {
 } from '../../../model/stacks/stack-node.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import { RoutedPlacement } from '../../../protocol/store/resources/routed/queries.js'
-import { followedStackOf, hasLostItsNode, membersOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
+import { followedStackOf, hasLostItsNode, membersOf } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/resources/transfer/queries.js'
 import type { SlotRef } from '../../../protocol/store/resources/volume/queries.js'
@@ -44,8 +42,7 @@ export function followersOf(view: StoreView, names: readonly string[]): readonly
 /** Why the node cannot send or receive data now. */
 export function absenceOf(node: Node): string | undefined {
   if (node.state !== 'ready') return `${node.name} is ${node.state}`
-  if (engineDriverOf(node) === undefined) return `${node.name} has no container engine`
-  return nodeSupports(node, 'volumeMarks') ? undefined : `${node.name} runs a release that cannot copy data; upgrade it`
+  return engineDriverOf(node) === undefined ? `${node.name} has no container engine` : undefined
 }
 
 /**
@@ -55,8 +52,8 @@ export function absenceOf(node: Node): string | undefined {
 export function unsuitabilityOf(view: StoreView, names: readonly string[], node: Node, moving?: StackRef): string | undefined {
   if (node.availability !== 'active') return `${node.name} is set to ${node.availability}; activate it`
   const anonymous = names.find((name) => view.volume(name)?.automatic?.kind === 'compose-anonymous')
-  if (anonymous !== undefined && !recordsSlotVolumes(view, node))
-    return `${node.name} would not mount the ${describeData(anonymous)}; upgrade its peer, and give it a directory`
+  if (anonymous !== undefined && !recordsSlotVolumes(node))
+    return `${node.name} would not mount the ${describeData(anonymous)}; give its peer a directory`
   const ready: Node = { ...node, state: 'ready' }
   const there = tasksWithData(view, names).filter((task) => task.node === node.id)
   let need = noResources
@@ -93,7 +90,7 @@ function arrivalsOn(view: StoreView, names: readonly string[], node: Node, movin
   const followers = followersOf(view, names).flatMap(withSpec)
   const nodeless = followers
     .flatMap(({ spec }) => followedStackOf(view, spec) ?? [])
-    .filter((stack) => stacksMayMove(view) && hasLostItsNode(view, stack))
+    .filter((stack) => hasLostItsNode(view, stack))
   const stacks = new Map([...nodeless, ...(moving ? [moving] : [])].map((stack) => [stackKey(stack), stack]))
   const coming = [...stacks.values()].flatMap((stack) => slotsOfStack(view, stack))
   const others = followers.filter(({ slot }) => !coming.some(({ service }) => service === slot.service))
@@ -111,7 +108,6 @@ export function slotsOfStack(view: StoreView, stack: StackRef): readonly SlotRef
 
 function staysMessage(view: StoreView, stack: StackNode, to: Node): string {
   const stays = `stack ${stack.stack} runs in Compose mode on ${stack.node}`
-  if (!stacksMayMove(view)) return `${stays}, and changing that needs feature level ${levelFor('stackNodes')}`
   return view.nodeByName(stack.node)?.state === 'down'
     ? `${stays}, which is down; bring it back, or give it up with \`skein node rm ${stack.node}\``
     : `${stays}; move it with \`${stackMoveCommand(stack, to.name)}\``

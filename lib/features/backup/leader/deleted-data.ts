@@ -5,7 +5,6 @@
 
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { supports } from '../../../model/capabilities.js'
 import { describeData, isPath, shellName, sourceOf, unseenMark } from '../../../model/data/volume.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
@@ -20,7 +19,6 @@ type Deps = Pick<FeatureDeps, 'store' | 'engines'>
 /** The bindings that no service mounts, and that their node reports as missing. */
 export async function deletedBindings(deps: Deps): Promise<readonly string[]> {
   const view = deps.store.view()
-  if (!supports(view.cluster, 'lastCopies')) return []
   const mounted = new Set(slotsWithData(view).flatMap((slot) => dataOfTask(view, slot).map(({ source }) => source)))
   const saved = savedBindings(view)
   const unused = saved.filter((name) => !mounted.has(sourceOf(name)) && view.volume(name)?.awaits !== 'restore')

@@ -4,17 +4,16 @@
  */
 
 import { anySignal } from '../../../base/async/any-signal.js'
-import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import type { Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { offSiteMethods, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
-import { levelReached } from '../../../protocol/store/level-reached.js'
+import type { Op } from '../../../protocol/store/command.js'
 import { blobUses, describeBlobUses } from '../../../protocol/store/resources/blob/queries.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { declaredPathsOf } from '../../../protocol/store/resources/volume/locations.js'
@@ -26,7 +25,6 @@ import { pinRun } from '../off-site/retention.js'
 import { awaitingCommands } from './awaiting-commands.js'
 import { deletedBindings, deletionWarning } from './deleted-data.js'
 import { hasImagePaths } from './image-paths.js'
-import { rememberOps } from './known-ops.js'
 import { omissionsOf } from './left-out.js'
 import { describeBindings, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
 import { archiveFiles, plannedFiles } from './project-files.js'
@@ -40,13 +38,9 @@ export function offSiteHandlers(
   data: BackupRunData,
 ): Handlers<keyof typeof offSiteMethods> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
-  // Waits until the cluster's feature level allows off-site backups. The operation is only a sample.
-  const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
-    levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
   return {
-    'backups.plan': (_, context) => atLevel(context).then(() => planRun(deps)),
+    'backups.plan': () => planRun(deps),
     async *'backups.data'({ name, mustCopy }, { signal }) {
-      await atLevel({ ...(signal && { signal }) })
       yield* data.read(name, mustCopy, signal)
     },
     async *'backups.files'(files, { signal }) {
@@ -57,19 +51,18 @@ export function offSiteHandlers(
     'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>
       once(context, async () => {
         const { target, atMs, saved, isIncomplete } = backup
-        const ops = [...rememberOps(store.view(), { run, ...backup })]
+        const ops: Op[] = [{ op: 'backups.remember', backup: { run, ...backup } }]
         if (!isIncomplete && atMs > (store.view().backupHistory().good?.atMs ?? 0))
           ops.push({ op: 'backups.record', history: { good: { run, target, atMs, sizeBytes }, saved } })
-        if (ops.length > 0) await submit(ops, context)
+        await submit(ops, context)
       }),
-    ...scheduleHandlers(deps, atLevel),
+    ...scheduleHandlers(deps),
     'backups.list': async (_, context) => {
       const target = guardedTarget(deps, scheduledTarget(deps).stored)
       return (await callBeforeDeadline(deps, target.url, context, (signal) => listRuns(target, signal))).map(presentStoredRun)
     },
     'backups.pin': ({ name, isPinned }, context) =>
       once(context, async () => {
-        await levelReached(store, [{ what: 'a pinned backup', level: levelFor('pins') }], clock, { signal: context.signal })
         const target = guardedTarget(deps, scheduledTarget(deps).stored)
         await callBeforeDeadline(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
         // The pin is stored on the target. This entry changes nothing, but puts the call into the audit trail.

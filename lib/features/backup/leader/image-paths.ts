@@ -8,7 +8,6 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { imagePathLimits } from '../../../model/data/slot-volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
-import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 const requestTimeoutMs = 30_000
@@ -30,7 +29,7 @@ export function imagePathsController(deps: FeatureDeps): ControllerLoop {
     gatherMs: 500,
     retryMs: requestTimeoutMs,
     round({ view, signal, spawn, submit }) {
-      for (const service of recordsRestorePoints(view) ? view.services() : []) {
+      for (const service of view.services()) {
         const user = isUnrecorded(service) ? userOfImage(view, service) : undefined
         if (user === undefined || unable.has(user.node)) continue
         const [{ node, ...question }, { id }, { image = '' }] = [user, service, service.spec.task]

@@ -5,18 +5,12 @@
 import { knownBackups } from '../../../model/data/known-backups.js'
 import type { KnownBackup } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { damagedName, type ListedBackup } from '../off-site/layout.js'
 
-/** Adds a backup to the list. Returns nothing while the managers are too old to keep that list (`recordsRestorePoints`). */
-export function rememberOps(view: StoreView, backup: KnownBackup): readonly Op[] {
-  return recordsRestorePoints(view) ? [{ op: 'backups.remember', backup }] : []
-}
-
 export function forgetOps(view: StoreView, names: readonly string[]): readonly Op[] {
   const runs = names.filter((name) => knownBackups(view.backupHistory()).some(({ run }) => run === name))
-  return recordsRestorePoints(view) && runs.length > 0 ? [{ op: 'backups.forget', runs }] : []
+  return runs.length > 0 ? [{ op: 'backups.forget', runs }] : []
 }
 
 /**

@@ -15,7 +15,7 @@ import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
-import { newestBackupOf, recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
+import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import { omissionsOf } from './left-out.js'
 import { carelessScripts } from './plan.js'
@@ -110,11 +110,8 @@ export function* findCarelessScripts({ view }: ProblemContext): Generator<FoundP
     }
 }
 
-/**
- * True if backups are scheduled, or one was taken recently. False below feature level 7, where no backup mode can be set to
- * resolve these problems.
- */
+/** True if backups are scheduled, or one was taken recently. */
 function takesBackups({ view, wallMs }: ProblemContext): boolean {
   const isRecent = knownBackups(view.backupHistory()).some(({ atMs }) => wallMs - atMs < inUseMs)
-  return recordsRestorePoints(view) && (view.backupSchedule() !== undefined || isRecent)
+  return view.backupSchedule() !== undefined || isRecent
 }

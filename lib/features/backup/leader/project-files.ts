@@ -5,7 +5,6 @@
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { checksumOfFiles, knownBackups } from '../../../model/data/known-backups.js'
 import { projectFilesOf } from '../../../model/data/project-files.js'
@@ -20,7 +19,6 @@ import {
   type ProjectPath,
   projectPathsOf,
   stackNodeOf,
-  stacksMayMove,
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import type { StoreView } from '../../../protocol/store/view.js'
@@ -32,16 +30,11 @@ import { throwIfAborted } from '../off-site/target.js'
 
 const reasonCharsMax = 300
 
-/**
- * The project files that a backup saves. Their mounts are also listed as left out, because a client of an earlier release ignores
- * `files`. A client that saves them removes those entries.
- */
+/** The project files that a backup saves, and those of services that are down, which it leaves out. */
 export function plannedFiles(view: StoreView): { readonly files: readonly RunFiles[]; readonly leftOut: readonly LeftOut[] } {
   const all = composeStacks(view).flatMap((stack) =>
     projectPathsOf(view, stack).flatMap((project) => (project.isSkipped ? [] : { stack, project })),
   )
-  // `stacksMayMove` tests for the feature level from which project files can be backed up.
-  const cure = stacksMayMove(view) ? 'back up with a newer skein command' : `upgrade to feature level ${levelFor('stackNodes')}`
   const files = all.map(({ stack, project }) => ({
     stack: stack.stack,
     ...inNamespace(stack.namespace),
@@ -50,17 +43,14 @@ export function plannedFiles(view: StoreView): { readonly files: readonly RunFil
     mounts: project.mounts.map(({ service, target }) => ({ service: service.spec.name, mount: target })),
   }))
   return {
-    files: stacksMayMove(view) ? files : [],
-    leftOut: [
-      ...all.flatMap(({ project }) => leftOutOf(project, `${project.path} is a read-only project path`, cure)),
-      ...filesOfRemoved(view).map(({ retained, source, target }) => ({
-        ...inNamespace(retained.namespace),
-        service: retained.name,
-        mount: target,
-        why: `${source} is a project path of a service that is down`,
-        cure: 'back it up on its host, or use skein compose stop instead of down',
-      })),
-    ],
+    files,
+    leftOut: filesOfRemoved(view).map(({ retained, source, target }) => ({
+      ...inNamespace(retained.namespace),
+      service: retained.name,
+      mount: target,
+      why: `${source} is a project path of a service that is down`,
+      cure: 'back it up on its host, or use skein compose stop instead of down',
+    })),
   }
 }
 

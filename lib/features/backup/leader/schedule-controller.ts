@@ -20,7 +20,7 @@ import { listRuns, objectsIn, verifyRun } from '../off-site/read-run.js'
 import { expiredRuns, removeRun } from '../off-site/retention.js'
 import { type ObjectStore, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
-import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
+import { forgetOps, lostBackups } from './known-ops.js'
 import { neededOutputs, savedBindings } from './plan.js'
 import { filesOfRemoved } from './project-files.js'
 import { guardedTarget, type StoredTarget, trackedTarget, unsealTarget } from './stored-target.js'
@@ -102,7 +102,7 @@ class ScheduleRound {
         onRetry,
       })
       const backup = { run: manifest.run, target: this.#schedule.target, atMs: manifest.startedAtMs, ...contentsOf(manifest) }
-      await this.#submit(rememberOps(this.#deps.store.view(), backup))
+      await this.#submit([{ op: 'backups.remember', backup }])
       const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
       logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
       if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')

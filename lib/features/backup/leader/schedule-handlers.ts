@@ -28,11 +28,7 @@ import {
 
 type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
-/** @param atLevel Waits until all managers support off-site backups. */
-export function scheduleHandlers(
-  deps: FeatureDeps,
-  atLevel: (context: CallContext) => Promise<unknown>,
-): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
+export function scheduleHandlers(deps: FeatureDeps): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
   // Changes are serialised, because each builds on the one before it. None contacts the target while it holds this lock, because
   // a target may hang.
@@ -44,7 +40,6 @@ export function scheduleHandlers(
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
         rejectBadTimes(rulesAfter(named, undefined))
-        await atLevel(context)
         const location = resolveTarget({ url, s3 }, {})
         const targetBefore = store.view().backupSchedule()?.target
         const sealed = sealTarget(deps, { ...location, salt, key, marker: await mark(location, context) })

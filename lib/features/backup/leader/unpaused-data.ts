@@ -15,11 +15,9 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type BackupModeChoice, commandTasksOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
-import { supports } from '../../../model/capabilities.js'
 import { defaultCommandTimeoutMs, tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { sourceOf } from '../../../model/data/volume.js'
-import { nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
@@ -64,15 +62,13 @@ export class UnpausedData {
     const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
     const warnings: ArchiveWarnings = { omissions: [] }
     const { omissions } = warnings
-    if (!nodeSupports(node, 'backupModes'))
-      throw transferError(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
     const chunks =
       mode === 'live'
         ? this.#readLive(binding, node, omissions, signal)
         : this.#runCommandExclusively(choice, node, warnings, signal)
     for await (const bytes of chunks) yield { type: 'data', bytes }
     if (warnings.misfit === undefined) return yield { type: 'archived', binding, omissions }
-    // The error makes the backup incomplete also for an older client, which does not keep the archive.
+    // The client keeps the archive, and the error makes the backup incomplete.
     yield { type: 'archived', binding, omissions: [...omissions, warnings.misfit], isMisplaced: true }
     throw transferError(warnings.misfit)
   }
@@ -188,7 +184,7 @@ export class UnpausedData {
       )
     const view = store.view()
     const { withoutPipefail: recorded = [] } = view.backupHistory()
-    if (!supports(view.cluster, 'pipefailWarnings') || recorded.includes(binding) === isLacking) return
+    if (recorded.includes(binding) === isLacking) return
     const others = recorded.filter((name) => name !== binding && view.volume(name) !== undefined)
     const withoutPipefail = isLacking ? [...others, binding] : others
     await store.submit([{ op: 'backups.record', history: { withoutPipefail } }], { by: 'leader', signal })

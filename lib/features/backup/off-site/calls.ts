@@ -67,11 +67,9 @@ export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, op
       ...contentsOf(manifest),
     }
     const all = [...warnings, ...manifest.warnings]
-    // Below feature level 7, a manager treats every reported backup as complete.
-    if (manifest.missing.length === 0 || report.isIncomplete)
-      await call('backups.report', report, signalOf(o)).catch((error) =>
-        all.push(`the cluster has not recorded this backup: ${messageOf(error)}`),
-      )
+    await call('backups.report', report, signalOf(o)).catch((error) =>
+      all.push(`the cluster has not recorded this backup: ${messageOf(error)}`),
+    )
     const done = completeRun({ ...manifest, warnings: all }, sizeBytes)
     if (pin) return { ...done, isPinned: true }
     // The backup is complete, so a failure here must not fail the call.

@@ -1,22 +1,18 @@
-import { supports } from '../../../model/capabilities.js'
 import { checksumOf, checksumOfFiles, checksumOfOutput } from '../../../model/data/known-backups.js'
 import type { BackupManifest } from './manifest.js'
 
 /**
  * Summarises an off-site backup's manifest for the cluster's list of backups. `saved` identifies its volumes, project files and
- * command outputs by checksums of their names. `pausesMs` is how long each volume's tasks were paused. Managers below feature
- * level 7 accept only `saved`. Pure.
+ * command outputs by checksums of their names. `pausesMs` is how long each volume's tasks were paused. Pure.
  */
-export function contentsOf({ level, volumes, files = [], missing }: BackupManifest) {
+export function contentsOf({ volumes, files = [], missing }: BackupManifest) {
   return {
     saved: [
       ...volumes.map(checksumOf),
       ...files.map(checksumOfFiles),
       ...volumes.filter(({ isOutput }) => isOutput).map(checksumOfOutput),
     ],
-    ...(supports(level, 'restorePoints') && {
-      pausesMs: volumes.map(({ pausedMs = 0 }) => pausedMs),
-      isIncomplete: missing.length > 0,
-    }),
+    pausesMs: volumes.map(({ pausedMs = 0 }) => pausedMs),
+    isIncomplete: missing.length > 0,
   }
 }

@@ -5,7 +5,6 @@
 import { SkeinError } from '../../../base/errors.js'
 import { releaseLevel } from '../../../base/version.js'
 import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
-import { supports } from '../../../model/capabilities.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
 import { ofNewerRelease } from '../faults.js'
@@ -85,8 +84,7 @@ export type BackupManifest = Read<typeof readManifest>
 
 export function headLine(head: BackupRunHeader): string {
   const json = JSON.stringify(head)
-  const format = supports(head, 'compressedBackups') ? newestFormat : 1
-  return `skein run ${format} ${checksum(json)} ${json}\n`
+  return `skein run ${newestFormat} ${checksum(json)} ${json}\n`
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Reads the lists and errors of S3. Source: Amazon S3 API Reference, "ListObjectsV2" and "Error responses". Pure. */
 import type { IncomingHttpHeaders } from 'node:http'
+import { XMLParser } from 'fast-xml-parser'
 import { type StoredObject, targetFullMessage } from './target.js'
 
 export interface S3Response {
@@ -8,7 +9,8 @@ export interface S3Response {
   readonly body: Buffer
 }
 
-const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
+/** Every value stays text, with its spaces. Only with `htmlEntities` does the parser decode numeric references such as `&#34;`. */
+const parser = new XMLParser({ parseTagValue: false, trimValues: false, htmlEntities: true })
 const fullCodes = /Quota|StorageFull|InsufficientStorage|cap_exceeded/i
 const hints: readonly (readonly [codes: RegExp, hint: string])[] = [
   [fullCodes, targetFullMessage],
@@ -23,12 +25,24 @@ const hints: readonly (readonly [codes: RegExp, hint: string])[] = [
   [/^5|^429/, 'the server is busy or failing; check its status'],
 ]
 
-/** The text of the first element with this name, or an empty text. */
-export function textIn(xml: Buffer | string, name: string): string {
-  const text = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml.toString())?.[1] ?? ''
-  return text.replace(/&(?:#(\d{1,6}|x[0-9a-fA-F]{1,5})|(amp|lt|gt|quot|apos));/g, (all, code?: string, entity = '') =>
-    code === undefined ? (entities[entity] ?? all) : String.fromCodePoint(Number(`0${code}`)),
-  )
+/** The details of an error response. One that the response lacks is empty. */
+export interface S3Error {
+  readonly code: string
+  readonly message: string
+  readonly region: string
+  readonly serverTime: string
+}
+
+export function parseS3Error(body: Buffer): S3Error {
+  // Not validated: a provider may leave an `&` unescaped in its message, and the code still decides what happens next.
+  const xml = parseXml(body, { validates: false })
+  const error = childOf(childOf(xml, 'ErrorResponse') ?? xml, 'Error')
+  return {
+    code: /^\w{1,64}$/.exec(textIn(error, 'Code'))?.[0] ?? '',
+    message: textIn(error, 'Message'),
+    region: textIn(error, 'Region'),
+    serverTime: textIn(error, 'ServerTime'),
+  }
 }
 
 /**
@@ -36,17 +50,15 @@ export function textIn(xml: Buffer | string, name: string): string {
  * list would hide backups.
  */
 export function parseListPage(body: Buffer): { readonly objects: readonly StoredObject[]; readonly next?: string } | undefined {
-  const xml = body.toString()
-  const objects = xml
-    .split('<Contents>')
-    .slice(1)
-    .map((each) => ({
-      key: textIn(each, 'Key'),
-      sizeBytes: Number(textIn(each, 'Size')),
-      modifiedAtMs: Date.parse(textIn(each, 'LastModified')),
-    }))
+  const xml = childOf(parseXml(body, { validates: true }), 'ListBucketResult')
+  if (xml === undefined) return undefined
+  const objects = [childOf(xml, 'Contents') ?? []].flat().map((each) => ({
+    key: textIn(each, 'Key'),
+    sizeBytes: Number(textIn(each, 'Size')),
+    modifiedAtMs: Date.parse(textIn(each, 'LastModified')),
+  }))
   const isValid = objects.every(({ sizeBytes, modifiedAtMs }) => Number.isSafeInteger(sizeBytes + modifiedAtMs))
-  if (!isValid || !xml.trimEnd().endsWith('</ListBucketResult>')) return undefined
+  if (!isValid) return undefined
   if (textIn(xml, 'IsTruncated') !== 'true') return { objects }
   const next = textIn(xml, 'NextContinuationToken').toWellFormed()
   return next === '' ? undefined : { objects, next }
@@ -67,4 +79,23 @@ export function describeS3Error(status: number, code: string, explanation: strin
   // Backblaze B2 reports a cap as AccessDenied, and only its message tells the two apart.
   const hint = /\bcap exceeded/i.test(explanation) ? 'the account has reached a cap; raise it under Caps & Alerts' : byCode
   return `${hint ?? "the server has refused the request; see the server's log"} (${summary}${explanation && `: ${explanation}`})`
+}
+
+/** Undefined if the body cannot be parsed, such as a proxy's error page or a response that was cut off. */
+function parseXml(body: Buffer, { validates }: { readonly validates: boolean }): unknown {
+  try {
+    return parser.parse(body.toString().trimStart(), validates)
+  } catch {
+    return undefined
+  }
+}
+
+/** An array if the element has several children of that name. */
+function childOf(element: unknown, name: string): unknown {
+  return (element as Readonly<Record<string, unknown>> | undefined)?.[name]
+}
+
+function textIn(element: unknown, name: string): string {
+  const text = childOf(element, name)
+  return typeof text === 'string' ? text : ''
 }

@@ -15,7 +15,7 @@ import { providerMessage } from '../../../base/text/provider-message.js'
 import { sumBy } from '../../../base/values/sum.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
-import { describeS3Error, isTransientS3Error, parseListPage, type S3Response, textIn } from './s3-responses.js'
+import type { S3Error, S3Response } from './s3-responses.js'
 import { type ObjectStore, objectBytesMax, type StoredObject, targetFault, throwIfAborted } from './target.js'
 
 export interface Bucket extends S3Access {
@@ -74,10 +74,10 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
    * Corrects the region or the clock skew from an error response. Returns true if the request should be sent again. Concurrent
    * requests all receive the same correction.
    */
-  function learnFrom({ headers, body }: S3Response, code: string, attempt: number): boolean {
-    const region = String(headers['x-amz-bucket-region'] ?? textIn(body, 'Region'))
-    const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))
-    if (code === 'RequestTimeTooSkewed' && serverMs > 0) known.skewMs = serverMs - clock.wallMs()
+  function learnFrom({ headers }: S3Response, error: S3Error, attempt: number): boolean {
+    const region = String(headers['x-amz-bucket-region'] ?? error.region)
+    const serverMs = Date.parse(error.serverTime || (headers.date ?? ''))
+    if (error.code === 'RequestTimeTooSkewed' && serverMs > 0) known.skewMs = serverMs - clock.wallMs()
     else if (/^[-\w]{1,64}$/.test(region) && region !== known.region) known.region = region
     else return false
     return attempt < 4
@@ -96,12 +96,13 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
         known.hasResponded = true
         const value = response.status < 300 ? read(response.body) : undefined
         if (value !== undefined) return value
-        const code = /^\w{1,64}$/.exec(textIn(response.body, 'Code'))?.[0] ?? ''
+        const { describeS3Error, isTransientS3Error, parseS3Error } = await loadResponses()
+        const error = parseS3Error(response.body)
+        const { code } = error
         if (response.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
-        if (response.status >= 300)
-          reason = describeS3Error(response.status, code, providerMessage(textIn(response.body, 'Message'), secrets))
+        if (response.status >= 300) reason = describeS3Error(response.status, code, providerMessage(error.message, secrets))
         if (response.status >= 300 && !isTransientS3Error(response.status, code)) {
-          if (learnFrom(response, code, attempt)) continue
+          if (learnFrom(response, error, attempt)) continue
           throw targetFault(url, reason)
         }
       }
@@ -133,6 +134,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
     get: (key, signal, into) => sendRequest({ method: 'GET', path: pathOf(key), into, signal }, (body) => body),
     delete: async (key, signal) => void (await sendRequest({ method: 'DELETE', path: pathOf(key), signal }, () => true)),
     async list(folder, signal) {
+      const { parseListPage } = await loadResponses()
       const [found, tokens] = [[] as StoredObject[], new Set<string>()]
       for (let token: string | undefined = ''; token !== undefined; ) {
         if (tokens.has(token)) throw targetFault(url, 'the server repeats a page of its list; check its log')
@@ -183,4 +185,9 @@ async function readResponse(response: IncomingMessage, into: Buffer | undefined)
     else into.set(chunk, sizeBytes - chunk.length)
   }
   return { status, headers, body: into?.subarray(0, sizeBytes) ?? Buffer.concat(chunks) }
+}
+
+/** Every manager loads this file, but few need an XML parser. */
+function loadResponses() {
+  return import('./s3-responses.js')
 }

@@ -13,7 +13,6 @@ import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/erro
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
 import { releaseVersion } from '../../../base/version.js'
-import { levelFor, supports } from '../../../model/capabilities.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
@@ -67,10 +66,6 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   const { clock, key } = deps
   const target = withOutageRetries(deps.target, clock, deps.onRetry)
   const plan = await planOf(deps)
-  if (deps.pin && !supports(plan, 'pins')) {
-    const message = `a pinned backup needs feature level ${levelFor('pins')}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
-  }
   deps.emit?.({ type: 'plan', ...presentBackupPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
   // `check` is an encrypted empty message, by which a reader tests its passphrase.
@@ -92,7 +87,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
     const state = await readWithRetries(deps, writer, () => saveState(deps, writer))
     deps.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
     // The state arrives encrypted, so only the volumes can shrink.
-    if (supports(plan, 'compressedBackups')) writer.startCompressing()
+    writer.startCompressing()
     const data = await saveVolumes(deps, writer, plan)
     const { cluster, level, wallMs: startedAtMs } = plan
     const manifest = {
@@ -136,7 +131,7 @@ export function presentBackupPlan(plan: RunPlan): BackupPlan {
   }
 }
 
-/** For clients of earlier releases, the leader also lists the project files as left out. */
+/** A leader of 0.10.0 also lists the saved project files as left out. */
 function leftOutBy({ leftOut, files = [] }: RunPlan): readonly LeftOut[] {
   const isSaved = ({ namespace, service, mount }: LeftOut): boolean =>
     files.some(

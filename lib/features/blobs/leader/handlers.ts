@@ -21,7 +21,6 @@ import type { MethodParams, MethodResult } from '../../../protocol/contract/cont
 import type { blobMethods } from '../../../protocol/contract/data/blobs.js'
 import { makeSealKey } from '../../../protocol/security/index.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { levelRejection } from '../../../protocol/store/level-reached.js'
 import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { withLayers } from '../../../protocol/store/resources/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
@@ -58,11 +57,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
         return { op: 'blob.reserve', ...inNamespace(namespace), digest, sizeBytes, id, sealed, ...(uploadAt && { uploadAt }) }
       }
       for (const { sizeBytes } of missing) rejectSize(sizeBytes)
-      // If the cluster's feature level is too low, skip the search for a node, so that the caller gets the error from `submit`.
-      const isTooEarly = missing[0] && levelRejection(store.view().cluster, store.view().nodes(), [opOf(missing[0], undefined)])
-      const receivers = isTooEarly
-        ? new Map(missing.map(({ digest }) => [digest, deps.node]))
-        : await receiversOf(deps, missing, context)
+      const receivers = await receiversOf(deps, missing, context)
       const isRecentlyReserved = ({ digest }: (typeof blobs)[number]): boolean =>
         !receivers.has(digest) &&
         (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs &&

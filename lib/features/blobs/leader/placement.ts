@@ -5,7 +5,6 @@
  */
 
 import type { StoredBlob } from '../../../model/data/blob.js'
-import { nodeLacks } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
@@ -18,7 +17,6 @@ import {
   pausedSinceRestore,
   withLayers,
 } from '../../../protocol/store/resources/blob/queries.js'
-import { canReclaimHistory } from '../../../protocol/store/resources/namespace/history.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 const copiesWanted = 2
@@ -46,16 +44,10 @@ export function planBlobs(view: StoreView, nowMs: number): BlobPlan {
   return { ops, wanting, dueAtMs: reserved.reduce((soonest, blob) => Math.min(soonest, blob.reservedUntilMs), Infinity) }
 }
 
-/**
- * After a restore, garbage collection may be paused for some namespaces. Below feature level 6, `blobs.collect` cannot exempt
- * them, so it must not run.
- */
+/** After a restore, garbage collection may be paused for some namespaces. */
 function mayCollect(view: StoreView, retained: ReadonlySet<StoredBlob>): boolean {
   const paused = pausedSinceRestore(view)
-  return (
-    paused.size === 0 ||
-    (canReclaimHistory(view) && [...view.blobs()].some((blob) => !retained.has(blob) && !paused.has(blob.namespace)))
-  )
+  return paused.size === 0 || [...view.blobs()].some((blob) => !retained.has(blob) && !paused.has(blob.namespace))
 }
 
 /** A single copy is reported only if another node could take a second. */
@@ -81,7 +73,7 @@ export function blobStoresOf(view: StoreView): readonly Node[] {
     for (const node of holders) storedBytes.set(node, (storedBytes.get(node) ?? 0) + sizeBytes)
   const rank = (node: Node): number => 2 * Number(!isDurable(node)) + Number(node.availability === 'drain')
   return [...view.nodes()]
-    .filter((node) => node.state !== 'down' && !nodeLacks(node, 'blobs'))
+    .filter((node) => node.state !== 'down')
     .sort((a, b) => rank(a) - rank(b) || (storedBytes.get(a.id) ?? 0) - (storedBytes.get(b.id) ?? 0))
 }
 

@@ -8,12 +8,10 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { keyIn, leaseId, nameKey, reserveMs, type WorkRun } from '../../../model/apps/lease.js'
-import { supports } from '../../../model/capabilities.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { LeaseResponse, leaseMethods } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/resources/lease/ops.js'
 import { leaseEnded } from '../../../protocol/store/resources/lease/ops.js'
-import { hasHandBack } from '../../../protocol/store/resources/lease/queries.js'
 import { namespacesSeen } from '../../../protocol/store/resources/namespace/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { dialBriefly } from './dial-holder.js'
@@ -40,12 +38,8 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
     const claim = leases.claim(keyIn(namespace, ticket))
     return (claim && leases.duty(nameKey(claim))?.runs) ?? []
   }
-  // `hasHandBack` tells the holder that the cluster supports announced stops and job reservations.
-  const response = (): LeaseResponse => ({
-    wallMs: clock.wallMs(),
-    ...(hasHandBack(store.view()) && { hasHandBack: true }),
-    ...(supports(store.view().cluster, 'lastWork') && { hasLastWork: true }),
-  })
+  // A holder of 0.10.0 announces its stops and its last work only if it gets these flags.
+  const response = (): LeaseResponse => ({ wallMs: clock.wallMs(), hasHandBack: true, hasLastWork: true })
   return {
     'leases.open': async ({ nonce, node, epoch, ttlMs: requestedMs, mayExtend }, context) => {
       const ttlMs = mayExtend ? Math.max(requestedMs, defaultElections * electionMs) : requestedMs

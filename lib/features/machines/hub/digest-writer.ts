@@ -3,7 +3,6 @@
  * the log. The other replicas compare it with their own results to detect divergence.
  */
 import type { Clock } from '../../../base/clock.js'
-import { supports } from '../../../model/capabilities.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { MachineCopy } from '../index.js'
@@ -32,11 +31,10 @@ export class DigestWriter {
 
   /** Call after the copy has answered a proposal. */
   served(copy: MachineCopy): void {
-    const { clock, store } = this.#deps
-    if (this.#isStopped || this.#due.has(copy) || !supports(store.view().cluster, 'machineDigests')) return
+    if (this.#isStopped || this.#due.has(copy)) return
     this.#due.set(
       copy,
-      clock.after(afterMs, () => void this.#write(copy)),
+      this.#deps.clock.after(afterMs, () => void this.#write(copy)),
     )
   }
 

@@ -10,7 +10,6 @@ import { pause } from '../../../base/pause.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
-import { levelReached } from '../../../protocol/store/level-reached.js'
 import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { AcceptedOutcome, SubmitOptions } from '../../../protocol/store/store.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
@@ -48,7 +47,7 @@ export class MachineHub {
     this.#server = new CopyServer({
       ...deps,
       submit: (ops, options) => this.#submit(ops, options),
-      refresh: (name) => this.#refresh(name),
+      refresh: (name) => this.refresh(name),
       linearizable: (deadlineMs) => raft.read({ deadlineMs }),
       name: () => store.view().node(node)?.name ?? node,
     })
@@ -66,12 +65,9 @@ export class MachineHub {
   /**
    * Asks the leader for a checkpoint by the version of the code that applied the latest commands. `none`: no running manager has
    * that version.
-   * @throws {SkeinError} ERR_SKEIN_PRECONDITION below feature level 5
    */
   async refresh(name: string): Promise<'done' | 'none'> {
-    const { store, clock } = this.#deps
-    await levelReached(store, [{ op: 'machine.version', name, version: 1 }], clock, {})
-    return await this.#refresh(name)
+    return await this.#call(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#deps.random), deadlineMs: refreshMs })
   }
 
   /**
@@ -101,10 +97,6 @@ export class MachineHub {
 
   stop(): void {
     this.#server.stop()
-  }
-
-  async #refresh(name: string): Promise<'done' | 'none'> {
-    return await this.#call(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#deps.random), deadlineMs: refreshMs })
   }
 
   #dispatch(request: MachineRequest, head: CallHead): Promise<unknown> {

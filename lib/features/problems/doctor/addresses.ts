@@ -4,7 +4,6 @@
  * safe to proceed. Pure.
  */
 
-import { nodeSupports } from '../../../model/level.js'
 import {
   closedPortRemedy,
   type DialReport,
@@ -32,7 +31,7 @@ import {
 /** Empty if a majority of the voters that stay are known to reach each other. */
 export function linkIssues({ status, nodes, next, dials }: DoctorContext): readonly CheckIssue[] {
   const unchecked = { code: 'links-unchecked' } as const
-  // If a retry cannot help, only warn, so that an upgrade from an older release can begin.
+  // If a retry cannot help, only warn.
   if ('remedy' in dials) return [{ ...unknownIssue(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
   const staying = dials.answering.filter((id) => id !== next)
   // Sorts out the pairs of voters that are `cut` (both dials failed) or `unknown` (a result is missing).
@@ -58,13 +57,12 @@ export function findAddresses(context: DoctorContext): Finding {
   const { nodes, dials } = context
   if ('remedy' in dials) return findingOf('addresses', '', [unknownIssue({ code: 'unchecked', why: dials.why }, dials.remedy)])
   const untried = nodesWithIds(nodes, dials.untried)
-  const remedy = untried.every(isOlder) ? 'upgrade them' : 'try again in a minute'
   const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
   const fine = nodes.length === 1 ? 'there is no other node to connect to' : `the managers and the ${others} can reach each other`
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
     ...(context.isHealthCheck ? [] : dependantIssues(context, dials)),
     ...closedPortIssues(context, dials),
-    ...nodeIssues(untried, 'dials-untried', remedy, unknownIssue),
+    ...nodeIssues(untried, 'dials-untried', 'try again in a minute', unknownIssue),
   ])
 }
 
@@ -109,10 +107,6 @@ function closedPortIssues(context: DoctorContext, { dials }: DialReport): readon
   const ofWitnesses = witnesses.every(({ load }) => isLagging(load)) ? overloadRemedy(witnesses) : undefined
   const remedy = ofWitnesses ?? remedyUnlessLagging(closed, closedPortRemedy)
   return [watchIssue({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, remedy)]
-}
-
-function isOlder(node: Node): boolean {
-  return !nodeSupports(node, 'dials')
 }
 
 function nodesWithIds(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {

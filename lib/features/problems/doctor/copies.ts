@@ -3,7 +3,7 @@
  * data without a backup. "Copy" means a replica or a snapshot. These are only warnings, because restarting a peer may be the fix.
  */
 
-import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
+import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -86,8 +86,8 @@ async function checked(find: () => Promise<readonly Finding[]>, check: Finding['
     return await find()
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
-    // Earlier releases store no blobs, and a worker may not ask about other namespaces.
-    if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
+    // A worker may not ask about other namespaces.
+    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return []
     return [{ ...checkWarning(check, { code: 'unchecked', why: messageOf(error) }, 'try again'), unknown: true }]
   }
 }

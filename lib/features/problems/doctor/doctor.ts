@@ -20,7 +20,7 @@ import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import { type DoctorContext, listedWarning } from './findings.js'
 import { findHosts } from './hosts.js'
-import { findLostQuorum, findScope, problemsForHealth, withOutages } from './outages.js'
+import { findLostQuorum, findScope, withOutages } from './outages.js'
 import { findOverload } from './overload.js'
 import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
@@ -71,7 +71,8 @@ async function findAll(
     const latest = await everywhere.problems(call)
     return [...findLostQuorum(latest), ...withOutages(services, latest.items), ...findScope(limited)]
   }
-  const listed = health ? problemsForHealth(list) : problemsIfKnown(list)
+  // A health check fails without the list, because it would otherwise pass during an outage.
+  const listed = health ? list.then(({ items }) => items) : problemsIfKnown(list)
   // Run the calls concurrently: without a leader, each of them waits for an election.
   const [next, { items, stale }, authority, services, problems, dials] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
@@ -109,8 +110,6 @@ async function findAll(
 }
 
 function withoutDials(error: unknown): DoctorContext['dials'] {
-  if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-    return { why: 'the peer runs an older release', remedy: 'connect to an upgraded manager', isLasting: true }
   const isLasting = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
   return { why: messageOf(error), remedy: isLasting ? "connect to a manager as the cluster's admin" : 'try again', isLasting }
 }
@@ -126,10 +125,7 @@ async function hostReports(
   const unchecked = (reason: string, remedy: string): readonly HostReport[] =>
     hosts.map(({ id, name }) => ({ node: id, nodeName: name, problems: uncheckedHost(reason, remedy) }))
   if (hosts.length === 0 || isStale) return unchecked('the cluster has no quorum', 'try again')
-  return await checkHosts(flow, node).catch((error: unknown) => {
-    if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return unchecked('a manager runs an older release', 'upgrade it')
-    return unchecked(messageOf(error), 'try again')
-  })
+  return await checkHosts(flow, node).catch((error: unknown) => unchecked(messageOf(error), 'try again'))
 }
 
 function checkHosts({ cluster, call }: Workflow, node: string | undefined): Promise<readonly HostReport[]> {

@@ -1,20 +1,9 @@
 /** What `doctor --health` takes from the problem list, so that monitoring sees what `skein status` sees. Pure. */
 
-import { isSkeinError } from '../../../base/errors.js'
 import { describeScope } from '../../../model/problem.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Problem, ProblemList } from '../../../protocol/contract/insight/problems.js'
 import { findingOf, listedWarning, unknownIssue } from './findings.js'
-
-/** Rejects if the list cannot be read, because a health check without it would pass during an outage. Old releases have no list. */
-export async function problemsForHealth(list: Promise<ProblemList>): Promise<readonly Problem[]> {
-  try {
-    return (await list).items
-  } catch (error) {
-    if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return []
-    throw error
-  }
-}
 
 /** Makes each outage fail the check. Its finding replaces a warning about the same problem. */
 export function withOutages(findings: readonly Finding[], problems: readonly Problem[]): readonly Finding[] {

@@ -8,7 +8,7 @@
 
 import { formatMemory } from '../../../base/text/size-text.js'
 import { compareVersions } from '../../../base/version.js'
-import { findLevel, nodeLacks, softwareOf } from '../../../model/level.js'
+import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
 import { formatRoundedDuration, type HostMeasure, hostMeasures, reachesThreshold } from '../../../model/nodes/host-measures.js'
 import { lockedOutRemedy } from '../../../model/nodes/node.js'
@@ -31,7 +31,7 @@ import {
 } from './findings.js'
 
 export function findSafety(unsorted: DoctorContext): readonly Finding[] {
-  // A manager of release 0.1.0 returns the nodes unsorted.
+  // Unlike the manager's order, this one puts n2 before n10.
   const context = {
     ...unsorted,
     nodes: [...unsorted.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
@@ -59,8 +59,12 @@ function findQuorum(context: DoctorContext): Finding {
   const reachable = Math.max(0, Math.min(status.quorum.reachable, voters - down.length) - stalledVoters(context).length)
   const needed = Math.floor(voters / 2) + 1
   const stopping = nodes.find(({ id }) => id === next)
+  // A sole voter that stops hands its vote to a running standby.
+  const hasStandby =
+    voters === 1 && nodes.some((node) => node.raft === 'learner' && node.state === 'ready' && !isStalled(node.load))
   const losesVoter =
     !context.isHealthCheck &&
+    !hasStandby &&
     (stopping === undefined || (isVoter(stopping) && stopping.state !== 'down' && !isStalled(stopping.load)))
   if (!isLed || reachable - Number(losesVoter) < needed)
     return findingOf('quorum', '', [
@@ -114,12 +118,6 @@ function findUnreadyNodes({ nodes, isStale }: DoctorContext): Finding {
       nodes.filter(({ state }) => state === 'degraded' || state === 'unknown'),
       'nodes-not-ready',
       'wait a moment',
-    ),
-    ...nodeIssues(
-      ready.filter((node) => node.load !== undefined && !hasHealthData(node.load) && nodeLacks(node, 'healthData')),
-      'nodes-too-old',
-      'check these manually',
-      unknownIssue,
     ),
     ...nodeIssues(
       ready.filter(({ load }) => load === undefined),
@@ -286,10 +284,7 @@ function unreportedIssues(nodes: readonly Node[]): readonly CheckIssue[] {
   return nodeIssues(unreported, 'nodes-unmeasured', 'see nodes', unknownIssue)
 }
 
-/**
- * Whether the load includes health data, which always has the certificate's expiry. Release 0.1.0 reports none, and very long
- * node lists omit it for workers.
- */
+/** Whether the load includes health data, which always has the certificate's expiry. Very long node lists omit it for workers. */
 function hasHealthData({ certificateEnds }: NodeLoad): boolean {
   return certificateEnds !== undefined
 }

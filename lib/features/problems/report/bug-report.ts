@@ -68,11 +68,6 @@ async function fetchFirstReport(
     return await calls.call('nodes.report', ref === undefined ? {} : { ref }, call)
   } catch (error) {
     if (isOneOf(error, ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_INVALID_OPTION', ...rejectionCodes])) throw error
-    // A manager before release 0.7.0 lacks the method. This one needs the same rights, which are checked before the quorum.
-    if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-      await calls.call('webhook.get', {}, call).catch((second: unknown) => {
-        if (isOneOf(second, rejectionCodes)) throw second
-      })
     gaps.failed(`log of ${ref ?? 'the connected manager'}`, error)
     return undefined
   }

@@ -60,11 +60,7 @@ class EventStream {
     const unlisten = whenAborted(stopped, () => close())
     const open = (signal: AbortSignal) => {
       this.#state = 'opening'
-      return deps.caller.stream(
-        'queues.events',
-        { queue: this.#queue, ...(this.#position && { 'after?': this.#position }) },
-        signal,
-      )
+      return deps.caller.stream('queues.events', { queue: this.#queue, ...(this.#position && { after: this.#position }) }, signal)
     }
     await followStream(deps, this.#over.signal, open, (page) => this.#take(page)).catch(close)
     unlisten()

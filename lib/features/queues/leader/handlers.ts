@@ -11,20 +11,18 @@ import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { queueMethods } from '../../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { levelReached } from '../../../protocol/store/level-reached.js'
 import { namespacesSeen } from '../../../protocol/store/resources/namespace/queries.js'
-import { hasJobControl, jobAsOf } from '../../../protocol/store/resources/queue/queries.js'
+import { jobAsOf } from '../../../protocol/store/resources/queue/queries.js'
 import { emptyQueue } from '../../../protocol/store/resources/queue/transitions.js'
 import { responsesOf, transactionOps } from '../../kv/handlers.js'
 import type { BacklogHandover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
-import { pageOfJobs, presentFullJob, presentQueue, takenJob, takenJobOfLevel5 } from './present.js'
+import { pageOfJobs, presentFullJob, presentQueue, takenJob } from './present.js'
 import type { QueueController } from './queue-controller.js'
 
 export interface QueueDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
@@ -129,8 +127,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
       const jobs = store.view().queues.takenIn(lease, turn)
       arrived?.done(Math.max(0, take - jobs.length), nextTurn)
-      // Job control (cancelling and replacing) needs feature level 6. Below that, jobs are sent in the older form.
-      return jobs.map(hasJobControl(store.view()) ? takenJob : takenJobOfLevel5)
+      return jobs.map(takenJob)
     },
     // Reports attempts that ended after their worker had lost its lease.
     'queues.endLate': async (report, context) => {
@@ -144,9 +141,6 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     },
     'queues.handover': (params) => deps.handover.page(params),
     async *'queues.events'(request, { namespace, signal }) {
-      await levelReached(store, [{ what: `queue ${request.queue}: events`, level: levelFor('jobSchedules') }], deps.clock, {
-        signal,
-      })
       // A deposed leader must not tell a reader that it is listening.
       await deps.linearizable(deps.leaderWaitMs)
       await deps.handover.ready()
@@ -177,8 +171,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.retry': (params, context) => applyInBatches({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {
       const states: QueueJobState[] = purgeOrder.filter((state) => params.states.includes(state))
-      if (hasJobControl(store.view()) && (states.includes('completed') || params.states.includes('cancelled')))
-        states.push('cancelled')
+      if (states.includes('completed') || params.states.includes('cancelled')) states.push('cancelled')
       return applyInBatches({ op: 'queue.purge', ...params, states, count: 0 }, states, context)
     },
     'queues.configure': async (change, context) => {

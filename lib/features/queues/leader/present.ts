@@ -94,7 +94,7 @@ function withStacks(errors: readonly JobError[]): readonly JobError[] {
   )
 }
 
-/** A client of 0.5.0 accepts only the states up to 5 in a cursor, so state 6 is written as 5 with zeros before the time. */
+/** The schema of `queues.jobs` accepts only the states up to 5 in a cursor, so state 6 is written as 5 with zeros before the time. */
 const sixthState = '5:00'
 
 /** `after` is the cursor of the page's first job: the number of its state, its time and its `seq`. */
@@ -129,11 +129,6 @@ export function takenJob(job: JobRecord): TakenJob {
   const { id, data, tries, group, policy } = job
   // `[id, data, attempt, group, timeoutMs, failuresLeft]`. A `failuresLeft` of 0 marks a revoked job.
   return [id, asBytes(data), Math.max(1, tries.attempt), group, policy[3], isRevoked(job) ? 0 : policy[0] - tries.failures]
-}
-
-/** The form for clusters at feature level 5, without `failuresLeft`. */
-export function takenJobOfLevel5({ id, data, tries, group, policy }: JobRecord): TakenJob {
-  return [id, asBytes(data), tries.attempt, group, policy[3]]
 }
 
 /**

@@ -107,7 +107,7 @@ export class QueueController implements Controller {
    * far.
    */
   async *results(
-    { queue: name, ids, 'versions?': versions }: MethodParams<'queues.results'>,
+    { queue: name, ids, versions }: MethodParams<'queues.results'>,
     namespace: string,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<JobEnding[]> {
@@ -127,7 +127,7 @@ export class QueueController implements Controller {
   }
 
   async *events(
-    { queue, 'after?': after }: MethodParams<'queues.events'>,
+    { queue, after }: MethodParams<'queues.events'>,
     namespace: string,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<EventPage> {

@@ -52,8 +52,6 @@ export function deployedIn<Call>(
 }
 
 function noHistory(error: unknown): Listed<never> {
-  const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
-  if (isOlder || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-    return { items: [] }
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return { items: [] }
   throw error
 }

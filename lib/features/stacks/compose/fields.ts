@@ -2,10 +2,11 @@
  * Readers for the basic value types of a Compose file. They record errors in `diagnostics`, with the path and line, instead of
  * throwing.
  */
+
+import { nearest } from '../../../base/text/nearest.js'
 import { pathTo } from '../../../model/validate.js'
 import { type Diagnostics, reportNoEffect } from './diagnostics.js'
 import type { IgnoredKeys } from './keys.js'
-import { nearest } from './nearest.js'
 import { isNothing } from './source/source.js'
 import type { SourceNode } from './source/source-tree.js'
 import { parseDurationMs } from './values/duration.js'
@@ -36,7 +37,7 @@ export function readMap(field: YamlField, honoured: KeyReaders, known: IgnoredKe
       // An empty key requests no feature, so there is nothing to report.
       if (!isNothing(value)) reportNoEffect(child, known[key] as string, diagnostics)
     } else if (!key.startsWith('x-') || key.startsWith('x-skein-')) {
-      const meant = nearest(key, [...Object.keys(honoured), ...Object.keys(known)])
+      const meant = meantWord(key, [...Object.keys(honoured), ...Object.keys(known)])
       const hint = meant === undefined ? 'remove it, or begin it with `x-`' : `did you mean \`${meant}\`?`
       diagnostics.problems.push({ path: child.path, line, why: `unknown key; ${hint}` })
     }
@@ -141,7 +142,7 @@ export function readChoice<Choice extends string>(
   const text = field.source.kind === 'scalar' ? field.source.text : undefined
   const choice = choices.find((each) => each === text)
   if (choice !== undefined) return choice
-  const meant = text === undefined ? undefined : nearest(text, choices)
+  const meant = text === undefined ? undefined : meantWord(text, choices)
   return reportUnexpected(field, choices.join(', '), diagnostics, meant === undefined ? '' : `; did you mean \`${meant}\`?`)
 }
 
@@ -159,4 +160,9 @@ function describeSource(source: SourceNode): string {
   if (source.kind !== 'scalar') return `a ${source.kind}`
   if (source.value === null) return 'nothing'
   return typeof source.value === 'string' ? JSON.stringify(source.value.slice(0, 60)) : source.text
+}
+
+/** Compose's words are long, so a user may also have abbreviated one, as in `env` for `environment`. */
+export function meantWord(typed: string, known: readonly string[]): string | undefined {
+  return known.find((word) => typed.length >= 3 && word.startsWith(typed.toLowerCase())) ?? nearest(typed, known)
 }

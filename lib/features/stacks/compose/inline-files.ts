@@ -4,6 +4,7 @@
  */
 
 import { prefixOf, relative, resolve } from '../../../base/paths.js'
+import { decodeCommented } from '../../../base/text/decode-text.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Place } from '../../../model/stacks/note.js'
 import { type Diagnostics, recordError, warnAt } from './diagnostics.js'
@@ -55,6 +56,8 @@ export function enclosedBuild(
       ? warnAt(at, `${reason}; the image is pulled instead`, diagnostics)
       : recordError(at, `${reason}; add it, or give \`image\``, diagnostics)
   }
+  const text = dockerfileInline ?? decodeCommented(data as Uint8Array)
+  if (typeof text !== 'string') return recordError(at, `${dockerfile} ${text.why}`, diagnostics)
   const prefix = prefixOf(context)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))
   // Each build scans all files, so charge that against the limit on the parser's work.
@@ -62,7 +65,7 @@ export function enclosedBuild(
   return {
     ...build,
     context: relative(root, context) || '.',
-    dockerfileInline: dockerfileInline ?? new TextDecoder().decode(data),
+    dockerfileInline: text,
     files: Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length), bytes])),
   }
 }

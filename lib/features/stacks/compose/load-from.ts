@@ -308,8 +308,8 @@ async function readWithAllFiles(
 export async function readContent(path: string, read: ReadFile): Promise<FileContent> {
   try {
     const bytes = await read(path, envFileBytesMax + 1)
-    if (bytes.length <= envFileBytesMax) return decodeText(bytes)
-    return { why: `is larger than ${envFileBytesMax} bytes`, isAbsent: false }
+    const content = bytes.length <= envFileBytesMax ? decodeText(bytes) : { why: `is larger than ${envFileBytesMax} bytes` }
+    return 'why' in content ? { ...content, isAbsent: false } : content
   } catch (error) {
     // A directory counts as absent, because `.env` is often a Python virtual environment.
     const isAbsent = ['ENOENT', 'ENOTDIR', 'EISDIR', notEnclosed].includes(String(codeOf(error)))

@@ -84,7 +84,9 @@ export class ComposeProject {
       dialectOptions,
       attempts.some(({ outline }) => outline) ? find : undefined,
     )
-    const [swarm, compose] = [await this.#attempt('swarm', first.name), await this.#attempt('compose', first.name)]
+    // If the name cannot be read, `first.name` is a placeholder. Parsing with it would hide that error, and deploy another stack.
+    const name = attempts.some(namedOf) ? first.name : undefined
+    const [swarm, compose] = [await this.#attempt('swarm', name), await this.#attempt('compose', name)]
     const differences = this.#compare(swarm, compose)
     const isGuessed = dialectOptions.isCompose && dialectOptions.reading === undefined && first.reading === 'swarm'
     const reading = isGuessed ? readingOfRunning(first.name, found?.specs ?? [], differences) : first.reading

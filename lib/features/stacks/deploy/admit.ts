@@ -81,7 +81,7 @@ function adviceOn(
 async function problemsInDefault(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
   const services = serviceChangesOf(writes).services.filter(({ ports, routes }) => ports?.length || routes?.length)
   if (services.length === 0) return []
-  // An older manager lacks the method, and a worker's key may not call it. Each write is checked in any case.
+  // A worker's key may not call the method. Each write is checked in any case.
   return await flow.cluster.namespaces.check({ services }, flow.call).catch(() => [])
 }
 
@@ -111,7 +111,7 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
 
 /**
  * A hint for a quota error: older values of secrets and configs count too. Only the user can delete those of the last good
- * release, those that the files have dropped, or any older value below feature level 6.
+ * release, and those that the files have dropped.
  */
 function oldValuesHint(kind: PayloadKind, { unused, outdated }: PayloadPlan): string {
   const [oldest] = unused

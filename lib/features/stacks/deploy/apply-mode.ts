@@ -6,10 +6,8 @@
 
 import { existsSync } from 'node:fs'
 import { dirname, isAbsolute } from 'node:path'
-import { SkeinError } from '../../../base/errors.js'
 import { localPath } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -36,7 +34,7 @@ import { chooseMode, chooseStackHost, rejectHiddenData } from '../mode/stack-hos
 import { configTextsOf } from '../swarm/config-texts.js'
 import { swarmDifferencesOf, swarmRemarks } from '../swarm/differences.js'
 import { withDataInVolumes } from './admit.js'
-import { isBelowLevel, readModeContext } from './read-site.js'
+import { readModeContext } from './read-site.js'
 import { planFiles, type StackFiles } from './stack-files.js'
 
 export interface AppliedMode {
@@ -71,7 +69,6 @@ export async function applyMode(
   // The specs of an earlier release are translated already.
   const mode = chooseMode(inputStack, o.isRollback ? inputStack.services : running, o.mode)
   const translates = mode === 'compose' && !o.isRollback
-  if (translates) await rejectLowLevel(flow)
   // A first deploy, without a requested mode, of a file with no `deploy` or `x-skein-*` keys. The user is told how Swarm's
   // defaults differ from Compose's.
   const isUndecided = running.length === 0 && o.mode === undefined && inputStack.written?.isPlain === true
@@ -116,12 +113,6 @@ export async function applyMode(
 async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]): Promise<readonly ComposeDifference[]> {
   const added = stack.services.filter(({ name }) => !deployed.some((spec) => spec.name === name))
   return swarmDifferencesOf(stack, await configTextsOf(stack, added), deployed)
-}
-
-async function rejectLowLevel(flow: Workflow): Promise<void> {
-  if (!(await isBelowLevel(flow, 'composeMode'))) return
-  const message = `Compose mode needs feature level ${levelFor('composeMode')}; upgrade the managers (skein level show); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 /**

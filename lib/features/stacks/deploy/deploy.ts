@@ -1,13 +1,14 @@
 /**
  * Implements `stacks.deploy` in the client. It loads the files, compares them with the cluster, builds images, uploads files, and
  * creates networks, secrets and configs. It then submits the service changes to the leader as a release (one entry in the stack's
- * history), so that they continue if the client dies. With older managers (below feature level 7) the client applies them itself.
+ * history), so that they continue if the client dies.
  * A `Workflow` carries the call's cluster client, deadline, abort signal and progress events.
  *
  * Concurrent deploys of a stack are ordered by `place`, a sequence number taken at the start. Once a later deploy has written, it
  * has "overtaken" the earlier ones, which fail. If an earlier deploy writes first, the later one compares its files again.
  */
 
+import { assert } from '../../../base/assert.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { goalAfter } from '../../../control/client/follow/goals.js'
@@ -22,17 +23,15 @@ import { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { imageText } from '../../../model/stacks/retained-service.js'
-import { skippedRunText } from '../../../model/tasks/short-runs.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
 import { warnOfPlannedBuilds, warnOfRebuiltImages } from '../images/moved-tags.js'
 import { withImagesBuilt } from '../images/resolve.js'
 import { warnOfRetainedImages } from '../images/retained-images.js'
-import { runInClient } from '../legacy/client-run.js'
 import { prepareImages } from '../memory.js'
 import { checkHostPortsOfDeploy } from '../mode/host-ports.js'
-import { leaderRunsReleases, releasesOver, requireLevel } from '../releases.js'
+import { releasesOver } from '../releases.js'
 import { restartsWithDatabases } from '../restarts.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
@@ -42,11 +41,12 @@ import { acceptEmptyData } from './empty-data.js'
 import { intentOf } from './intent.js'
 import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
-import { diffOf, versionOf } from './plan.js'
+import { diffOf, planServices } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { discardContainers, recreateService } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
+import { rejectStalePlan, versionOf } from './stale-plan.js'
 import { runOnLeader } from './submit.js'
 import { runUnchanged } from './unchanged-run.js'
 import { emitDeployRemarks, suggestRouting, warningsSoFar, warnOfInterruptions } from './warnings.js'
@@ -92,15 +92,16 @@ export async function deployLoaded(
   const { ifVersion, confirm } = o
   // With `acceptsAny`, the confirmation is not tied to the plan that was shown.
   const isConfirmed = confirm !== undefined && !o.acceptsAny
-  if (o.message !== undefined) await requireLevel(flow, 'releaseMessages', 'the message of a release')
   const first = await prepareDeploy(flow, inputStack, o)
-  rejectChangedStack(first, ifVersion)
+  rejectStalePlan(first, ifVersion)
   if (o.wait) {
     const { unchanged, remove } = first.services
     const stayStopped = unchanged.flatMap((each) => (each.stopped && !first.starts.includes(each) ? each.name : []))
     const running = first.stack.services.filter(({ name }) => !stayStopped.includes(name))
     await checkHostPortsOfDeploy(flow, running, remove)
   }
+  // A build takes long and moves its tag, so whatever can be refused without its image is refused first.
+  if (first.stack.builds.length > 0) await planServices(flow, first)
   await emitDeployRemarks(flow, first)
   if (isConfirmed) await warnOfPlannedBuilds(flow, first.rebuilt)
   await suggestRouting(
@@ -115,7 +116,6 @@ export async function deployLoaded(
           ...diffOf(first),
           restarts: await restartsWithDatabases(flow, first),
           warnings: warningsSoFar(flow, first.stack),
-          ...(target && { rollbackTo: target.number }),
         }),
       ),
     )) !== true
@@ -123,6 +123,8 @@ export async function deployLoaded(
     throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${inputStack.name} was not confirmed; nothing was changed`, {
       what: 'confirm',
     })
+  // The user may have taken long to answer.
+  if (isConfirmed) rejectStalePlan(await prepareDeploy(flow, inputStack, o), versionOf(first))
   await announceNewStack(flow, first, o.place)
   const { builds } = first.stack
   const built = builds.length > 0 ? await withImagesBuilt(flow, { ...inputStack, builds }, o.place) : inputStack
@@ -133,11 +135,9 @@ export async function deployLoaded(
       : prepareDeploy(flow, { ...built, builds: unbuilt }, { ...o, build: o.build === 'missing' && o.build })
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === inputStack ? first : await prepareAgain()
-  rejectChangedStack(prepared, ifVersion)
+  rejectStalePlan(prepared, isConfirmed ? versionOf(first) : ifVersion)
   if (prepared !== first) await warnOfInterruptions(flow, prepared)
   if (prepared !== first) await warnOfRebuiltImages(flow, first.stack, prepared.services)
-  const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((planned) => planned.id === id))
-  if (isConfirmed && prunesMore) rejectChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
   // Forget the images that were pulled or built in advance, if this deploy has resolved or built them afresh.
   await prepareImages(flow, inputStack.name, { forget: [...first.unprepared] })
@@ -161,7 +161,7 @@ export async function deployLoaded(
     // The user's confirmation and the choice of a rollback's target are valid only for the state that was read.
     const expected = !isConfirmed && target === undefined ? ifVersion : versionOf(prepared)
     prepared = await prepareAgain()
-    rejectChangedStack(prepared, expected)
+    rejectStalePlan(prepared, expected)
   }
 }
 
@@ -176,7 +176,7 @@ async function announceNewStack(
 ): Promise<void> {
   const isSlow = stack.builds.length + files.uploads.length > 0
   if (place === undefined || !isSlow || services.create.length < stack.services.length) return
-  if (await leaderRunsReleases(flow)) await releasesOver(flow.calls).announce({ stack: stack.name, place }, flow.call)
+  await releasesOver(flow.calls).announce({ stack: stack.name, place }, flow.call)
 }
 
 /** Resolves with a conflict if another deploy has written first, without overtaking this deploy. Nothing was changed then. */
@@ -219,7 +219,10 @@ async function attemptDeploy(
   }
 }
 
-/** A rollback to an earlier release is recorded even if nothing differs, so that the history says which release runs. */
+/**
+ * A rollback to an earlier release is recorded even if nothing differs, so that the history says which release runs. So is a
+ * deploy of what runs after the newest release was abandoned.
+ */
 async function beginRelease(
   flow: Workflow,
   prepared: PreparedDeploy,
@@ -232,7 +235,8 @@ async function beginRelease(
   // other deploy.
   const unopened = new OpenRelease(flow, attempt)
   await reserveVolumes(flow, stack.services, unopened.aside)
-  if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return unopened
+  const isRecorded = target ? !target.isNewest : prepared.followsAbandoned && place !== undefined
+  if (!diffOf(prepared).hasChanges && !isRecorded) return unopened
   const scaled = target?.scaled ?? stack.services.filter(({ mode }) => mode?.replicas !== undefined).map(({ name }) => name)
   return await OpenRelease.begin(flow, {
     ...attempt,
@@ -245,27 +249,13 @@ async function beginRelease(
   })
 }
 
-/** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */
-function rejectChangedStack(prepared: PreparedDeploy, expected: number | undefined): void {
-  const version = versionOf(prepared)
-  if (expected === undefined || expected === version) return
-  const message = `stack ${prepared.stack.name} has changed since the plan of version ${expected}; plan again; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id: prepared.stack.name, version } })
-}
-
 /**
  * Reserves the services' volumes before the first write, so that a volume that exists on several nodes fails the deploy before
  * anything changes.
  */
 async function reserveVolumes(flow: Workflow, specs: readonly ServiceSpec[], call: Call): Promise<void> {
   const mounting = specs.filter(({ task }) => task.mounts?.some(({ type }) => type !== 'tmpfs'))
-  if (mounting.length === 0) return
-  try {
-    await flow.cluster.volumes.reserve(mounting, call)
-  } catch (error) {
-    // Managers of release 0.4.0 bind each volume with its first task.
-    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-  }
+  if (mounting.length > 0) await flow.cluster.volumes.reserve(mounting, call)
 }
 
 async function executeRelease(
@@ -275,11 +265,16 @@ async function executeRelease(
   o: CheckedOptions,
 ): Promise<void> {
   await record.writing(() => writeDefinitions(flow, prepared, record, release))
-  const work = { intent: intentOf(prepared.stack.services, prepared.services, o), release, record }
-  const { hasChanges } = diffOf(prepared)
+  const work = {
+    intent: intentOf(prepared.stack.services, prepared.services, o),
+    release,
+    record,
+    revertAccessRules: prepared.revertsAccessRules,
+  }
+  const hasChanges = diffOf(prepared).hasChanges || release.ticket !== undefined
   try {
     // `ticket` identifies the release to the leader. A deploy without changes has none.
-    if (release.ticket !== undefined && (await leaderRunsReleases(flow))) {
+    if (release.ticket !== undefined) {
       // Make sure that the uploads still exist: another deploy of the same files may have ended their reservation.
       await sendFiles(flow, prepared.files.uploads)
       const built = prepared.stack.services.filter(({ name }) => o.built?.includes(name))
@@ -289,13 +284,15 @@ async function executeRelease(
         work,
         built.flatMap(({ task }) => imageText(task) ?? []),
       )
-    } else if (hasChanges) await runInClient(flow, prepared, work)
-    else await runUnchanged(flow, prepared, work)
+    } else {
+      assert(!hasChanges, 'a caller that may open a release has a place in line')
+      await runUnchanged(flow, prepared, work)
+    }
   } finally {
     // These remarks may explain a failure, and must not replace its error.
     warnOfRetainedImages(flow, record.result())
-    for (const { name, rollout } of record.outcomes.services)
-      if (o.isRollback && rollout?.isRunSkipped) flow.warn('rollout', skippedRunText(name))
+    for (const { name, isRunSkipped, gate } of record.outcomes.services)
+      if (isRunSkipped && gate?.previousRunOf) flow.warn('rollout', `the migration that ${name} has started is left to finish`)
     warnOfZeroReplicas(flow, prepared.stack.services, record.outcomes.services)
     await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
     await reportUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
@@ -333,10 +330,9 @@ async function writeDefinitions(
   // An overtaken release cannot restart a service that it has stopped. This deploy inherits that obligation only when it is
   // submitted, which may never happen: the client could die, or be rejected. Until then it writes with `release.aside`, which
   // overtakes no other deploy.
-  const overtakesLater = prepared.hasStoppedService && (await leaderRunsReleases(flow))
   const claim = async (): Promise<Call> => {
     const call = await release.claim()
-    return overtakesLater ? release.aside : call
+    return prepared.hasStoppedService ? release.aside : call
   }
   for (const network of prepared.networks) {
     const { name, routed, subnet } = await cluster.networks.create(network, await claim())

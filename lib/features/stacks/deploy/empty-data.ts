@@ -1,7 +1,7 @@
 /** Warns when a service starts without the data that it had before. */
 
 import { posix } from 'node:path'
-import { isOneOf } from '../../../base/errors.js'
+import { isSkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { shellName } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -63,9 +63,8 @@ async function retiredVolumes({ cluster, call }: Workflow): Promise<readonly Spa
   try {
     return (await cluster.volumes.copies({ ...call, retired: true })).items
   } catch (error) {
-    // Managers before 0.8.0 retire nothing, and a key that may only plan cannot list volumes.
-    if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_FORBIDDEN']))
-      return []
+    // A key that may only plan cannot list volumes.
+    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return []
     throw error
   }
 }

@@ -13,7 +13,7 @@ import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { DeployResult, FollowReleaseOptions, StackEvent } from '../../../protocol/contract/stacks.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
-import { releasesOver, requireLevel } from '../releases.js'
+import { releasesOver } from '../releases.js'
 import { revivedError } from '../run/stored-error.js'
 import { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
@@ -27,7 +27,6 @@ export async function followStack(deps: ClientDeps, stack: string, o: FollowRele
   const { release } = o ?? {}
   if (release !== undefined && !(Number.isSafeInteger(release) && release >= 0))
     throw invalidOption('release', `${flow.name}: release: expected the number of a release`, release)
-  await requireLevel(flow, 'submittedReleases', flow.name)
   return await followRelease(flow, stack, release, { wait: true })
 }
 

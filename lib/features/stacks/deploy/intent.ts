@@ -42,9 +42,8 @@ export function intentOf(
     ...serversFirst(specs, plan).flatMap(({ name }) => byName.get(name) ?? []),
     ...plan.remove.map((service) => existing(service, 'prune')),
   ]
-  // If the leader executes the deploy, it sets `inherited` (service replacements that an earlier deploy left unfinished) and
-  // `sharesAddresses` (a service and its successor may declare the same route or port) itself.
-  return { services, inherited: [], isDetached: !wait, isRollback, sharesAddresses: false }
+  // The leader sets `inherited`, the service replacements that an earlier deploy left unfinished.
+  return { services, inherited: [], isDetached: !wait, isRollback }
 }
 
 /** A deploy also retries unchanged services that have failed. */

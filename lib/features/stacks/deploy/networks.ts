@@ -6,14 +6,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { mtuOption } from '../../../model/routed/network.js'
 import type { Stack, StackNetwork } from '../../../model/stacks/loaded-stack.js'
 import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { chooseRouting, type RoutingOption } from '../routing/choose.js'
 import { type CurrentService, moveWarnings } from '../routing/moves.js'
-import { isBelowLevel, readHosts } from './read-site.js'
+import { readHosts } from './read-site.js'
 
 interface NetworkPlan {
   /** The networks to create. */
@@ -35,8 +34,6 @@ export async function networksToMake(
   o: RoutingOption,
 ): Promise<NetworkPlan> {
   const { services } = stack
-  if (o.routed) await rejectBelowLevel(flow, '--routed (the option routed)')
-  else if (stack.networks.some(({ routed }) => routed)) await rejectBelowLevel(flow, 'x-skein-routed')
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
   const { items } = used.size === 0 ? { items: [] } : await flow.cluster.networks.list({}, flow.call)
   const stored = new Map(items.map((network) => [network.name, network]))
@@ -86,12 +83,6 @@ export async function planRouted(
     subnets: new Map(networks.map(({ name }, at) => [name, subnets[at]])),
     remarks: warnings.map((text) => ({ type: 'warning', about: 'network', text })),
   }
-}
-
-async function rejectBelowLevel(flow: Workflow, what: string): Promise<void> {
-  if (!(await isBelowLevel(flow, 'routedNetworks'))) return
-  const message = `${what} needs feature level ${levelFor('routedNetworks')}; upgrade the managers (skein level show); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 function withoutMtu({ driverOptions: { [mtuOption]: _, ...driverOptions } = {}, ...engine }: EngineNetwork = {}): EngineNetwork {

@@ -12,6 +12,7 @@ export const planOptions = [
   'build',
   'pull',
   'shareVolumes',
+  'revertAccessRules',
   'services',
   'dependencies',
   'recreate',
@@ -23,12 +24,34 @@ export const planOptions = [
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined) {
   const { prune = false, build = true, shareVolumes = false, recreate = false, start = false } = o ?? {}
-  const { mode, pull, services, dependencies, anonymousVolumes, routed } = o ?? {}
-  rejectNonBooleans(name, { prune, shareVolumes, recreate, start, routed, dependencies, ...(build !== 'missing' && { build }) })
+  const { revertAccessRules = false, mode, pull, services, dependencies, anonymousVolumes, routed } = o ?? {}
+  rejectNonBooleans(name, {
+    prune,
+    shareVolumes,
+    revertAccessRules,
+    recreate,
+    start,
+    routed,
+    dependencies,
+    ...(build !== 'missing' && { build }),
+  })
   rejectInvalidChoice(name, 'pull', pull, ['always', 'missing'])
   rejectInvalidChoice(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
   checkServices(name, services)
-  return { prune, build, shareVolumes, recreate, start, mode, pull, services, dependencies, anonymousVolumes, routed }
+  return {
+    prune,
+    build,
+    shareVolumes,
+    revertAccessRules,
+    recreate,
+    start,
+    mode,
+    pull,
+    services,
+    dependencies,
+    anonymousVolumes,
+    routed,
+  }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

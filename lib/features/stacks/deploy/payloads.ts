@@ -7,14 +7,14 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { PayloadKind } from '../../../model/data/payload.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
+import { asGeneration, generationsOf, namesUsed, nextName, presentGeneration } from '../../../model/stacks/generations.js'
 import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
 import { generationLabel, stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Secret } from '../../../protocol/contract/data/payloads.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type ConfigPlan, configPlan } from '../compose/config-plan.js'
-import { asGeneration, generationsOf, namesUsed, nextName } from '../compose/generations.js'
-import { releasesOver, withoutHistory } from '../releases.js'
+import { releasesOver } from '../releases.js'
 import { isOvertaken } from '../run/place-in-line.js'
 
 type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
@@ -44,7 +44,7 @@ export async function planPayloads(
   const stored: readonly Stored[] = isNeeded ? (await cluster[`${kind}s`].list({}, flow.call)).items : []
   const taken = new Set([...stored, ...declared].map(({ name }) => name))
   const names = new Map<string, string>()
-  // A release names the exact generations that it ran with.
+  // The leader has chosen the generations of a rollback.
   for (const name of new Set(isRollback ? [] : stack.services.flatMap((spec) => namesUsed(spec, kind)))) {
     const present = declared.some((own) => own.name === name) ? undefined : presentGeneration(kind, name, stored, services)
     if (present !== undefined) names.set(name, present.name)
@@ -83,21 +83,6 @@ export async function planPayloads(
   return { create, relabel, names, outdated, unused, warnings }
 }
 
-/** An external name may belong to a stack that has changed the data since. It then means the generation which that stack uses. */
-function presentGeneration(
-  kind: PayloadKind,
-  name: string,
-  stored: readonly Stored[],
-  services: readonly Service[],
-): Stored | undefined {
-  const { labels } =
-    stored.find((each) => each.name === name) ?? stored.find((each) => each.labels[generationLabel] === name) ?? {}
-  if (labels?.[stackLabel] === undefined) return undefined
-  const generations = generationsOf({ name, labels }, stored)
-  const used = services.flatMap(({ spec }) => (spec.labels?.[stackLabel] === labels[stackLabel] ? namesUsed(spec, kind) : []))
-  return generations.find((each) => used.includes(each.name)) ?? generations[0]
-}
-
 /** Removes the outdated generations that no kept version of these services and no kept release needs, and returns their names. */
 export async function removeOutdated(
   flow: Workflow,
@@ -113,12 +98,12 @@ export async function removeOutdated(
     services.flatMap(({ spec, previous = spec }) => [spec, previous].flatMap((each) => namesUsed(each, kind))),
   )
   for (const { id, rollout } of services) {
-    // A service without a rollout has no kept versions, and an older manager lacks the method.
+    // A service without a rollout has no kept versions.
     const versions = rollout === undefined ? [] : await cluster.services.versions(id, flow.call)
     for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
   }
-  const history = await releasesOver(flow.calls).history(stack, flow.call).catch(withoutHistory)
-  for (const name of history?.items.flatMap((release) => release[`${kind}s`]) ?? []) needed.add(name)
+  const history = await releasesOver(flow.calls).history(stack, flow.call)
+  for (const name of history.items.flatMap((release) => release[`${kind}s`])) needed.add(name)
   const removed: string[] = []
   for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {
     try {

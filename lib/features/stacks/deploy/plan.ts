@@ -3,7 +3,6 @@
  * the deploy would, and asks the leader how the changed services would be rolled out and placed.
  */
 
-import { createHash } from 'node:crypto'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { Workflow } from '../../../control/client/workflow.js'
@@ -13,12 +12,12 @@ import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
 import { omitUndefined } from '../compose/readers.js'
 import { warnOfPlannedBuilds } from '../images/moved-tags.js'
-import { leaderRunsReleases } from '../releases.js'
 import { restartsOf, restartsWithDatabases } from '../restarts.js'
 import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
+import { versionOf } from './stale-plan.js'
 import { emitDeployRemarks, suggestRouting, warningsSoFar } from './warnings.js'
 
 export async function planStack(deps: ClientDeps, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
@@ -34,10 +33,21 @@ export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOp
   await warnOfPlannedBuilds(flow, prepared.rebuilt)
   await suggestRouting(flow, prepared.routingHints)
   warnOfZeroReplicas(flow, stack.services, [...services.update, ...services.unchanged])
-  // Plan the deploy's steps only for their warnings. `sharesAddresses` selects the leader's plan, in which a service and its
-  // successor may declare the same route or port.
-  const planner = new ReleasePlanner({ ...intentOf(stack.services, services, o), sharesAddresses: true })
+  // Plan the deploy's steps only for their warnings.
+  const planner = new ReleasePlanner(intentOf(stack.services, services, o))
   for (const step of planner.steps()) if (step.type === 'warning') flow.warn(step.about, step.text)
+  const plans = await planServices(flow, prepared)
+  return {
+    ...diffOf(prepared),
+    restarts: await restartsWithDatabases(flow, prepared),
+    ...(prepared.starts.length > 0 && { hasChanges: true }),
+    warnings: warningsSoFar(flow, stack),
+    services: plans,
+  }
+}
+
+/** Has the leader try the changes without writing them. Rejects if it would refuse one. */
+export async function planServices(flow: Workflow, { stack, services }: PreparedDeploy): Promise<StackPlan['services']> {
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be planned.
   const built = stack.builds.map(({ service }) => service)
@@ -48,17 +58,9 @@ export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOp
   // The quotas were evaluated with all services, so those that are left out here must not count with their old size.
   const removed = [...services.remove.map(({ name }) => name), ...built]
   const release = { pruned: services.remove.map(({ name }) => name), unbuilt: built.flatMap((name) => changed.get(name) ?? []) }
-  const all = (await leaderRunsReleases(flow))
-    ? (await flow.calls.call('rollouts.plan', { specs, missing: 'assume', removed, release }, flow.call, { name: flow.name }))
-        .items
-    : await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
-  return {
-    ...diffOf(prepared),
-    restarts: await restartsWithDatabases(flow, prepared),
-    ...(prepared.starts.length > 0 && { hasChanges: true }),
-    warnings: warningsSoFar(flow, stack),
-    services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined),
-  }
+  const request = { specs, missing: 'assume', removed, release } as const
+  const { items: all } = await flow.calls.call('rollouts.plan', request, flow.call, { name: flow.name })
+  return all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined)
 }
 
 export function diffOf(prepared: PreparedDeploy): StackDiff {
@@ -85,6 +87,7 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
   return {
     stack: name,
     version,
+    ...(prepared.rollbackTo !== undefined && { rollbackTo: prepared.rollbackTo }),
     mode: prepared.mode,
     differences: prepared.differences,
     hasChanges,
@@ -100,10 +103,4 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
     notHonoured,
     warnings,
   }
-}
-
-/** Services also change between releases, so the version of a stack is a digest of the versions of its services. */
-export function versionOf({ services: { update, unchanged, remove } }: PreparedDeploy): number {
-  const versions = [...update.map(({ current }) => current), ...unchanged, ...remove].map(({ id, version }) => `${id} ${version}`)
-  return createHash('sha256').update(versions.sort().join()).digest().readUInt32BE()
 }

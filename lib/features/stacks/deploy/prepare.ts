@@ -5,11 +5,13 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
+import { minimumLevel } from '../../../base/version.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { isFirstLevel } from '../../../model/capabilities.js'
+import { findLevel, levelOf } from '../../../model/level.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { levelOfSpec } from '../../../model/spec/spec-level.js'
+import { levelOfSpec, newestFieldOf } from '../../../model/spec/spec-level.js'
+import { withGenerations } from '../../../model/stacks/generations.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { rejectPartialDuring, rejectTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
@@ -17,20 +19,19 @@ import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { isPeriodic } from '../../../model/tasks/short-runs.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { isSetAside } from '../../../model/traffic/handover.js'
+import { rejectLostGuards } from '../../../model/traffic/stack-guards.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { PlanOptions } from '../../../protocol/contract/stacks.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { accessWarnings } from '../access-warnings.js'
 import { type DeployPlan, deployPlan, orphansOf } from '../compose/deploy-plan.js'
-import { withGenerations } from '../compose/generations.js'
 import { inStartOrder } from '../compose/service/relations.js'
 import { rejectLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
 import { movedTagWarnings } from '../images/moved-tags.js'
 import { withoutRejectedImages } from '../images/rejected.js'
 import { possibleBuilds, servicesToBuild, withImagesPinned } from '../images/resolve.js'
-import { downgradeSpecs } from '../legacy/downgrade-specs.js'
-import { readMemory, rejectWithoutMemory } from '../memory.js'
+import { readMemory } from '../memory.js'
 import { asMoved } from '../mode/context.js'
 import { containerNotesOf, routedContainerWarnings } from '../mode/new-containers.js'
 import { admitLimits } from '../mode/unenforced-limits.js'
@@ -89,6 +90,13 @@ export interface PreparedDeploy extends AppliedMode {
   /** The last specs of the services that the stack remembers as removed. */
   readonly removed: readonly ServiceSpec[]
   readonly isPlan: boolean
+  /** The number of the stack's newest release. */
+  readonly newest: number | undefined
+  readonly rollbackTo: number | undefined
+  /** A whole deploy after a release that can no longer succeed. */
+  readonly followsAbandoned: boolean
+  /** The leader checks access rules, and must be told not to. */
+  readonly revertsAccessRules: boolean
   /** The stopped services that the deploy starts. */
   readonly starts: readonly Service[]
 }
@@ -99,10 +107,13 @@ export interface PrepareOptions
   readonly prune: boolean
   readonly build: boolean | 'missing'
   readonly shareVolumes?: boolean
+  readonly revertAccessRules?: boolean
   readonly recreate?: boolean
   /** Only the specs and definitions are wanted, for a one-off job. No service will be written. */
   readonly isOneOff?: boolean
   readonly start?: boolean
+  /** The release that a rollback restores. */
+  readonly rollbackTo?: number
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
@@ -110,12 +121,6 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const { prune, build, pull = 'always' } = o
   const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
   if (stale) flow.note('stale', 'this manager has no quorum')
-  // These options need the stack's memory, so reject them if the managers are too old to keep it.
-  if (o.services !== undefined || pull === 'missing' || build === 'missing' || o.anonymousVolumes !== undefined)
-    await rejectWithoutMemory(
-      flow,
-      o.services === undefined ? 'keeping the images and volumes of a stack' : 'a deploy of selected services',
-    )
   const memory = await readMemory(flow, files.name)
   const fullStack = withKnownImages(files, memory, { pull, build })
   const { stack: inputStack, named, isPartial } = selectServices(fullStack, o)
@@ -135,19 +140,20 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const mounted = inStartOrder(applied.files.services.filter(({ name }) => isSelected(name)))
   const others = applied.files.services.filter(({ name }) => !isSelected(name))
   const effective = o.isRollback ? mounted : mounted.map((spec) => withEffectiveEndpointMode(spec, routed))
-  const specs = (await fitToFeatureLevel(flow, inputStack, current, await withExternalVolumes(flow, effective, current)))
+  const specs = (await withExternalVolumes(flow, effective, current))
     .map((spec) => (isPartial ? withoutAbsentDependencies(spec, inputStack, current) : spec))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
+  await rejectNewerFields(flow, specs)
   const builds = build ? possibleBuilds(flow, inputStack) : []
   // Without builds, a service that names no image keeps the one that was last built for it.
   const unpinned = build ? builds : inputStack.builds.filter(({ hasImage }) => !hasImage)
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
   const resolved = await withImagesPinned(flow, { ...inputStack, services: specs, builds: unpinned }, current, pull)
-  // A tag may point to an image that was built for a deploy that failed or was rolled back.
+  // A tag may point to an image that was built for a deploy that was refused, failed or was rolled back.
   const { specs: pinned, remarks: ofImages } = o.isOneOff
     ? { specs: resolved, remarks: [] }
-    : withoutRejectedImages(resolved, { services: files.services, builds }, memory, running)
+    : withoutRejectedImages(resolved, { services: files.services, builds }, memory)
   const renews = o.anonymousVolumes === 'renew'
   const volumesOf = ({ name }: ServiceSpec) => (renews && !named.includes(name) ? 'keep' : o.anonymousVolumes)
   const stack = {
@@ -165,6 +171,10 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
   const planner = new ReleasePlanner(intentOf(written.services, services, o))
   if (!stale) rejectTakenAddresses(planner, stack.name, current)
+  if (memory.declaredRoutes && !o.revertAccessRules && !o.isRollback) {
+    const present = current.flatMap(({ spec }) => (spec.labels?.[stackLabel] === stack.name ? spec : []))
+    rejectLostGuards(present, memory.declaredRoutes, [...planner.specs.values()], planner.pruned)
+  }
   const ofRenames = admitRenamedMembers(planner.intent, current, routed)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)
   const sharedVolumes = [
@@ -173,7 +183,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   ]
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []
   const updated = o.isPlan ? undefined : services.update.map(({ spec }) => spec.name)
-  const ofGroups = await groupNotes(flow, [...stack.services, ...others], routed, updated)
+  const ofGroups = groupNotes([...stack.services, ...others], routed, updated)
   const { subnets, remarks: ofHosts } = await planRouted(flow, networks)
   const toBuild = servicesToBuild({ services: specs, builds })
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
@@ -190,7 +200,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...applied.remarks,
       ...mounted.flatMap(firewallWarnings),
       ...stack.services.flatMap(downtimeNotes),
-      ...(await containerNotesOf(flow, services.update, o)),
+      ...containerNotesOf(services.update, o),
       ...routedContainerWarnings(written.services, routed),
       ...ofGroups,
       ...ofRenames,
@@ -219,6 +229,10 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     ),
     removed: memory.removed,
     isPlan: o.isPlan === true,
+    newest: memory.newest,
+    rollbackTo: o.rollbackTo,
+    followsAbandoned: memory.isAbandoned === true && !isPartial,
+    revertsAccessRules: o.revertAccessRules === true && memory.declaredRoutes !== undefined,
     isPartial,
     lacksServices: others.some(({ name }) => !running.has(name)),
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
@@ -251,15 +265,16 @@ function rejectImpossible({ taken: [taken], create, update }: DeployPlan<Service
   for (const { current, spec } of update) newServiceSpec(spec, current.spec)
 }
 
-/** Returns the specs unchanged, unless they need a higher feature level than the cluster has. */
-async function fitToFeatureLevel(
-  flow: Workflow,
-  stack: Stack,
-  current: readonly { readonly spec: ServiceSpec }[],
-  specs: readonly ServiceSpec[],
-): Promise<readonly ServiceSpec[]> {
-  if (specs.every((spec) => isFirstLevel(levelOfSpec(spec)))) return specs
-  const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
-  if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
-  return await downgradeSpecs(flow, stack, current, specs, level)
+/** Rejects a field that the cluster's feature level lacks now, so that the deploy does not fail halfway. */
+async function rejectNewerFields({ cluster, call }: Workflow, specs: readonly ServiceSpec[]): Promise<void> {
+  if (specs.every((spec) => levelOfSpec(spec) <= minimumLevel)) return
+  const level = levelOf(await cluster.clusterStatus(call))
+  const spec = specs.find((each) => levelOfSpec(each) > level)
+  if (spec === undefined) return
+  // Reject only if a manager is known to hold the level back. A new cluster raises its level by itself, and a write waits for that.
+  const levelCheck = findLevel({ level }, (await cluster.nodes.list(call)).items)
+  if (levelCheck.type !== 'stay' || levelCheck.because.every(({ why }) => why === 'unknown')) return
+  const field = newestFieldOf(spec)
+  const message = `${spec.name} needs feature level ${field.level}, and the cluster is at level ${level} (skein level show), because of ${field.path}; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

@@ -5,13 +5,10 @@
 
 import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { isSkeinError } from '../../../base/errors.js'
 import { machineId } from '../../../base/machine-id.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { type Capability, supports } from '../../../model/capabilities.js'
 import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
-import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { type ModeContext, projectSourcesOf, type SurveyedHost } from '../mode/context.js'
@@ -20,7 +17,7 @@ export async function readModeContext(flow: Workflow, stack: Stack, running: rea
   const hasMounts = [...stack.services, ...running].some(({ task }) => task.mounts !== undefined)
   const [hosts, volumes] = await Promise.all([
     readHosts(flow, stack, running),
-    hasMounts ? flow.cluster.volumes.list(flow.call).catch(noneIfOlder) : { items: [] },
+    hasMounts ? flow.cluster.volumes.list(flow.call) : { items: [] },
   ])
   // Leave out the volumes that skein creates by itself, for an image's VOLUME paths and for anonymous volumes.
   return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeDisplayName(name)) }
@@ -43,9 +40,7 @@ export async function readHosts(
   )
   const { items: nodes } = await flow.cluster.nodes.list(flow.call)
   const request = { stack: name, machine: machineId(), networks, sources }
-  const { items: surveys } = (await isBelowLevel(flow, 'composeMode'))
-    ? { items: [] }
-    : await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name }).catch(noneIfOlder)
+  const { items: surveys } = await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name })
   // Check the local disk too, because the peer's user may lack access to the project. Paths with `files` belong to a stack that
   // was passed as a string, and are never looked up on disk.
   const seen = sources.filter(
@@ -65,21 +60,4 @@ export async function readHosts(
       present: isCaller ? [...new Set([...present, ...seen])] : present,
     }
   })
-}
-
-/**
- * Whether the cluster's feature level is too low for the capability, and will stay so. Managers that have not registered yet
- * (`unknown`) do not count: a new cluster raises its level automatically, and writes wait for that.
- */
-export async function isBelowLevel({ cluster, call }: Workflow, capability: Capability): Promise<boolean> {
-  const { level = 1 } = await cluster.clusterStatus(call)
-  if (supports(level, capability)) return false
-  const levelCheck = findLevel({ level }, (await cluster.nodes.list(call)).items)
-  return levelCheck.type === 'stay' && !levelCheck.because.every(({ why }) => why === 'unknown')
-}
-
-function noneIfOlder(error: unknown): { readonly items: readonly never[] } {
-  const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
-  if (isOlder || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return { items: [] }
-  throw error
 }

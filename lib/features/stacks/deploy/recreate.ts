@@ -6,7 +6,6 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { supports } from '../../../model/capabilities.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
@@ -101,7 +100,7 @@ export async function recreateService(
 
 /** Resolves with false if there is nothing to discard. */
 async function discard(flow: Workflow, services: readonly Service[]): Promise<boolean> {
-  if (services.length === 0 || !supports(await flow.cluster.clusterStatus(flow.call), 'containerReuse')) return false
+  if (services.length === 0) return false
   for (const { id } of services) await flow.calls.call('services.discardContainers', { ref: id }, flow.call, { name: flow.name })
   return true
 }

@@ -3,13 +3,13 @@
  * from an earlier release (an entry in the stack's history) instead of from files.
  */
 
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { dataSwitchWarnings } from '../../../model/data/data-switch.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { skippedRunText } from '../../../model/tasks/short-runs.js'
 import { chosenReplicas } from '../../../model/traffic/handover.js'
 import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
@@ -21,7 +21,7 @@ import type {
   StackPlan,
   StackRollbackOptions,
 } from '../../../protocol/contract/stacks.js'
-import { leaderRunsReleases, releasesOver, requestOf } from '../releases.js'
+import { releasesOver, requestOf } from '../releases.js'
 import { takePlaceInLine } from '../run/place-in-line.js'
 import { deployLoaded } from './deploy.js'
 import { followRelease } from './follow.js'
@@ -31,28 +31,41 @@ import { planLoaded } from './plan.js'
 const rollbackDeployOptions = { prune: true, build: false, isRollback: true }
 
 export async function rollBackStack(deps: ClientDeps, name: string, o: StackRollbackOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start', 'message'])
+  const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, [
+    'to',
+    'wait',
+    'ifVersion',
+    'confirm',
+    'start',
+    'message',
+    'revertAccessRules',
+  ])
   const options = checkDeployOptions(flow, o)
   // A sequence number that orders this rollback against concurrent deploys of the stack.
   const place = await takePlaceInLine(flow)
   // With a request id the call is idempotent: a retry finds the release of its first attempt, and follows it if it has reached
   // the leader.
-  const request = o?.requestId !== undefined && (await leaderRunsReleases(flow)) ? requestOf(flow.name, o, name, o.to) : undefined
+  const request = requestOf(flow.name, o, name, o?.to)
   const { rollback: earlier } =
     request === undefined ? {} : await releasesOver(flow.calls).recall({ stack: name, request }, flow.call)
   if (earlier?.isSubmitted) return await followRelease(flow, name, earlier.id, options)
   // A retry reuses the target of its interrupted attempt, because that attempt added a release and so changed the default target.
-  const { stack, target } = await restoredStack(flow, name, earlier?.to ?? o?.to)
+  const { stack, target } = await restoredStack(flow, name, earlier?.to ?? o?.to, options)
   flow.note('rollout', `${name} returns to release ${target.number}`)
-  return await deployLoaded(flow, stack, { ...options, ...rollbackDeployOptions, place, request }, target)
+  return await deployLoaded(
+    flow,
+    stack,
+    { ...options, ...rollbackDeployOptions, place, request, rollbackTo: target.number },
+    target,
+  )
 }
 
 export async function planRollback(deps: ClientDeps, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(deps, 'stacks.planRollback', o, ['to', 'start'])
-  const start = o?.start ?? false
-  rejectNonBooleans(flow.name, { start })
-  const { stack, target } = await restoredStack(flow, name, o?.to)
-  return { ...(await planLoaded(flow, stack, { ...rollbackDeployOptions, start })), rollbackTo: target.number }
+  const flow = new Workflow<StackEvent>(deps, 'stacks.planRollback', o, ['to', 'start', 'revertAccessRules'])
+  const { start = false, revertAccessRules = false } = o ?? {}
+  rejectNonBooleans(flow.name, { start, revertAccessRules })
+  const { stack, target } = await restoredStack(flow, name, o?.to, { revertAccessRules })
+  return await planLoaded(flow, stack, { ...rollbackDeployOptions, start, rollbackTo: target.number })
 }
 
 /** The release's secrets, configs and networks exist already, so the stack treats them as external. */
@@ -60,16 +73,16 @@ async function restoredStack(
   flow: Workflow,
   name: string,
   to: number | undefined,
+  { revertAccessRules }: { readonly revertAccessRules: boolean },
 ): Promise<{ readonly stack: Stack; readonly target: RollbackTarget }> {
   if (to !== undefined && !(Number.isSafeInteger(to) && to >= 0))
     throw invalidOption('to', `${flow.name}: to: expected the number of a release`, to)
   const { services } = flow.cluster
   const releases = releasesOver(flow.calls)
-  const target = await releases.target({ stack: name, ...(to !== undefined && { to }) }, flow.call).catch((error: unknown) => {
-    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-    const message = `${flow.name} needs feature level 5, and a manager runs an earlier release; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause: error })
-  })
+  const target = await releases.target(
+    { stack: name, ...(to !== undefined && { to }), ...(revertAccessRules && { revertAccessRules }) },
+    flow.call,
+  )
   if (to === undefined && target.succeeded !== undefined)
     flow.note(
       'rollout',
@@ -80,11 +93,7 @@ async function restoredStack(
       'rollout',
       `release ${target.number} did not finish, so only the changes that it had made are restored; for the rest, deploy its files again`,
     )
-  for (const each of target.reruns ?? [])
-    flow.warn(
-      'rollout',
-      `${each} runs again, and may overwrite newer data; to skip it, deploy the files of release ${target.number} without it instead; for later rollbacks, make it a job with x-skein-skip-on-rollback: true`,
-    )
+  for (const each of target.skipped ?? []) flow.warn('rollout', skippedRunText(each))
   for (const each of target.namesakes)
     flow.warn(
       'rollout',

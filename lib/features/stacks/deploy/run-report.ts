@@ -1,7 +1,6 @@
 /**
  * Turns the finished steps of a release (one deploy of a stack) into progress events and entries of the deploy's result. It runs
- * in the client, whether the leader or the client executed the steps. "Restoring" is the phase after a failure in which services
- * that were stopped for a replacement start again.
+ * in the client. "Restoring" is the phase after a failure in which services that were stopped for a replacement start again.
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -18,7 +17,6 @@ import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import { waitUntilEnded } from '../remove/remove.js'
 import { goalsOf } from '../run/steps.js'
 import type { DeployRecord } from './deploy-record.js'
-import { awaitPreviousRuns, isQueued } from './queued-reruns.js'
 
 export type ReportedRun = NonNullable<ReleaseReading['run']>
 
@@ -69,17 +67,8 @@ export class RunReport {
   async waitForEnd(run: ReportedRun, wait: boolean): Promise<void> {
     const goalOf = goalsOf(run.intent, run)
     const hasWaited = run.steps.some(({ type }) => type === 'prove')
-    const { outcomes } = this.#record
-    const waitExcept = (names: readonly string[]) =>
-      outcomes.wait((service) => (names.includes(service.name) ? undefined : goalOf(service)))
     // `endsProven` means that a step has already seen all services work after the last write.
-    if ((wait || hasWaited) && !endsProven(run)) {
-      // A rollback's rerun of a migration may be queued behind a run that is still going. Wait for the other services first, and
-      // then for a limited time for those reruns to begin.
-      const queued = run.intent.isRollback ? outcomes.services.filter(isQueued) : []
-      await waitExcept(queued.map(({ name }) => name))
-      if (queued.length > 0) await waitExcept(await awaitPreviousRuns(this.#flow, queued))
-    }
+    if ((wait || hasWaited) && !endsProven(run)) await this.#record.outcomes.wait(goalOf)
     const removed = Array.from(writtenBy(run, 'remove'), ([name, { id }]) => ({ name, id }))
     if (wait) this.#record.ended.push(...(await waitUntilEnded(this.#flow, removed)))
   }
@@ -95,15 +84,11 @@ export class RunReport {
     // The write was skipped, because an operator removed or rolled back the service during a migration.
     if (step.type === 'write' && service === undefined && warning !== undefined) record.unawaited.add(step.name)
     if (step.type === 'end') this.setRestoring(false)
-    if (error !== undefined)
-      note(
-        `${step.type === 'return-routes' ? `${step.name} did not get its routes back` : `${step.takeover} stays stopped`}: ${error.message}`,
-      )
+    if (error !== undefined) note(`${step.takeover} stays stopped: ${error.message}`)
     if (service === undefined || !('name' in step)) return
     const { name, type, phase } = step
     if (type === 'write')
       record.add('service', intent.services.some((each) => each.name === name && each.found) ? 'update' : 'create', name)
-    else if (type === 'return-routes') note(`${name} has its routes again, until a deploy succeeds`)
     else if (type === 'restart') {
       record.takeBack('remove', name)
       note(`${name} starts again`)

@@ -2,7 +2,7 @@
  * Protects data when a service is renamed without `--prune`. The old service keeps running, so the new one would be a "second
  * writer" to the same volumes.
  */
-import { isOneOf, SkeinError } from '../../../base/errors.js'
+import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { SecondWriter } from './orphaned-writers.js'
 
@@ -27,12 +27,6 @@ export async function admitSecondWriters(
   return warnings
 }
 
-async function holdsDatabase({ calls, call }: Workflow, names: readonly string[]): Promise<boolean> {
-  try {
-    return await calls.call('volumes.holdDatabase', { names: [...names] }, call)
-  } catch (error) {
-    // Managers before 0.8.0 cannot check, and their deploys only warn.
-    if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD'])) return false
-    throw error
-  }
+function holdsDatabase({ calls, call }: Workflow, names: readonly string[]): Promise<boolean> {
+  return calls.call('volumes.holdDatabase', { names: [...names] }, call)
 }

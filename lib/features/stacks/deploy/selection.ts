@@ -6,6 +6,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { namesAwaited, resolveDependency } from '../../../model/spec/order.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { namesUsed } from '../../../model/stacks/generations.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { keyOf, membersNamed } from '../../../model/stacks/members.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
@@ -13,7 +14,6 @@ import { modeOfService, type StackMode } from '../../../model/stacks/stack-mode.
 import { claimsConflict, claimsOf } from '../../../model/traffic/handover.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import { namesUsed } from '../compose/generations.js'
 
 export interface SelectionOptions {
   readonly services?: readonly string[] | undefined

@@ -36,7 +36,6 @@ import {
   type UploadContext,
   writablePaths,
 } from './path-uploads.js'
-import { isBelowLevel } from './read-site.js'
 
 export interface StackFiles {
   readonly services: readonly ServiceSpec[]
@@ -117,11 +116,7 @@ class FilesPlan {
   async addMounts(): Promise<void> {
     const { name, paths = [], services: specs } = this.#stack
     // A group holds all mounts of one path. Its `send` is the file's `x-skein-send`, which forces or forbids the upload.
-    const all = groupsOf(name, paths, specs)
-    // If the feature level is too low for uploads, keep only the paths that explicitly ask for one. Their specs are rejected
-    // later, with an error that names the field.
-    const groups =
-      all.length > 0 && (await isBelowLevel(this.#flow, 'uploadedFiles')) ? all.filter(({ send }) => send === true) : all
+    const groups = groupsOf(name, paths, specs)
     const around = { specs, running: this.#running, bound: await this.#boundPaths(groups) }
     for (const group of groups) {
       const sent = await this.#uploadedSourceOf(group, around)
@@ -158,8 +153,7 @@ class FilesPlan {
   async result(): Promise<StackFiles> {
     const { cluster, call } = this.#flow
     const digests = [...new Set(this.#read.map(({ upload }) => upload.digest))]
-    const canSend = digests.length > 0 && !(await isBelowLevel(this.#flow, 'uploadedFiles'))
-    const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
+    const missing = new Set(digests.length > 0 ? await cluster.blobs.missing(digests, call) : [])
     const lacks = (name: string, { digest }: BlobUpload): boolean =>
       missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)
     const planned = this.#read.map(({ path, services, upload }): PlannedFiles => {
@@ -167,7 +161,7 @@ class FilesPlan {
       return { path, services, action, sizeBytes: upload.sizeBytes, count: upload.count }
     })
     const uploads = this.#read.flatMap(({ services, upload }) =>
-      services.filter((name) => canSend && lacks(name, upload)).map((service) => ({ service, upload })),
+      services.filter((name) => lacks(name, upload)).map((service) => ({ service, upload })),
     )
     return { services: [...this.#specs.values()], planned: [...planned, ...this.#staying], uploads }
   }

@@ -7,12 +7,11 @@
 import { isSkeinError } from '../../../base/errors.js'
 import { encode } from '../../../base/wire/codec.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { supports } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { builtImagesMax, type ReleaseIntent } from '../../../model/stacks/release-run.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
-import { levelOfCluster, releasesOver } from '../releases.js'
+import { releasesOver } from '../releases.js'
 import type { OpenRelease } from '../run/open-release.js'
 import type { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
@@ -23,16 +22,21 @@ const batchBytesMax = 512 * 1024
 export async function runOnLeader(
   flow: Workflow<StackEvent>,
   { place, ...ref }: NonNullable<OpenRelease['ticket']>,
-  { intent, release, record }: { readonly intent: ReleaseIntent; readonly release: OpenRelease; readonly record: DeployRecord },
+  {
+    intent,
+    release,
+    record,
+    revertAccessRules,
+  }: {
+    readonly intent: ReleaseIntent
+    readonly release: OpenRelease
+    readonly record: DeployRecord
+    readonly revertAccessRules?: boolean
+  },
   builtImages: readonly string[],
 ): Promise<void> {
-  // Plan the steps as the leader will (`sharesAddresses`), to learn which specs it needs, and whether it waits for or stops any
-  // service.
-  const [releases, planner, { isDetached }] = [
-    releasesOver(flow.calls),
-    new ReleasePlanner({ ...intent, sharesAddresses: true }),
-    intent,
-  ]
+  // Plan the steps as the leader will, to learn which specs it needs, and whether it waits for or stops any service.
+  const [releases, planner, { isDetached }] = [releasesOver(flow.calls), new ReleasePlanner(intent), intent]
   // `seen` lets the leader detect that a service has changed since this client read it.
   const services = intent.services.map(({ name, action, found, starts }) => ({
     name,
@@ -46,8 +50,6 @@ export async function runOnLeader(
     const [specs = [], ...more] = batchesOf([...planner.specs.values()])
     // `claim` renews this deploy's exclusive claim on the stack, and returns call options with its fencing token.
     for (const batch of more) await releases.stage({ ...ref, specs: batch }, await release.claim())
-    // An older manager rejects a field that it does not know.
-    const namesImages = builtImages.length > 0 && supports(await levelOfCluster(flow, flow.call), 'builtImages')
     const { signal: _signal, ...call } = await release.claim()
     const { remainingMs } = flow
     flow.throwIfAborted()
@@ -60,7 +62,8 @@ export async function runOnLeader(
           specs,
           services,
           isDetached,
-          ...(namesImages && { builtImages: builtImages.slice(0, builtImagesMax) }),
+          ...(revertAccessRules && { revertAccessRules }),
+          ...(builtImages.length > 0 && { builtImages: builtImages.slice(0, builtImagesMax) }),
           ...(wait && remainingMs !== undefined && { withinMs: Math.ceil(remainingMs) }),
         },
         call,
@@ -85,10 +88,7 @@ export async function runOnLeader(
     await release.askForVerdict(error)
     throw error
   })
-  // A leader of an earlier release would not check whether the version of a stopped service has ever worked.
-  const hasStopped = intent.services.some(({ staysStopped }) => staysStopped)
-  const mayAsk = !hasStopped || supports(await levelOfCluster(flow, flow.call).catch(() => 0), 'submittedSpecs')
-  if (record.result().converged && mayAsk) await release.askForVerdict()
+  if (record.result().converged) await release.askForVerdict()
 }
 
 /** The first batch is sent with the submission, and is empty if the first spec alone is too large for that. */

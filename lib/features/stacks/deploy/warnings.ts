@@ -5,7 +5,6 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
-import { warnOfOlderNode } from '../mode/new-containers.js'
 import { warnOfUnnamedVolumes } from '../mode/unnamed-volumes.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { RoutingHint } from '../routing/hints.js'
@@ -23,7 +22,6 @@ export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy
   for (const text of await retiredDataWarnings(flow, prepared)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
   await warnOfUnnamedVolumes(flow, prepared)
-  await warnOfOlderNode(flow, prepared.stack.services)
   await warnOfInterruptions(flow, prepared)
 }
 

@@ -7,7 +7,7 @@
 import { canonicalImage, readImage } from '../../../model/data/image.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { type ImagePin, withPin } from '../../../model/stacks/retained-service.js'
+import { type ImagePin, imageText, withPin } from '../../../model/stacks/retained-service.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import { isPinned } from '../../images/choose-pin.js'
 
@@ -17,7 +17,8 @@ export interface ImagePolicy {
 }
 
 /** The stack with known images pinned, and without their builds. */
-export function withKnownImages(stack: Stack, { images, undone = [] }: StackMemory, { pull, build }: ImagePolicy): Stack {
+export function withKnownImages(stack: Stack, memory: StackMemory, { pull, build }: ImagePolicy): Stack {
+  const { images, rejected = [], undone = [] } = memory
   const builders = new Set(stack.builds.map(({ service }) => service))
   const builtImages = new Set(stack.services.flatMap(({ name, task }) => (builders.has(name) ? task.image : [])))
   const knownPinOf = ({ name, task }: ServiceSpec): ImagePin | undefined => {
@@ -31,7 +32,11 @@ export function withKnownImages(stack: Stack, { images, undone = [] }: StackMemo
     // After a rollback to an earlier tag, the image of the file's tag is not missing. Building it would undo the rollback.
     const kept = undone.flatMap((each) => (isBuilt && tagOf(each.image) === tagOf(task.image ?? '') ? each.kept : []))
     // As on a single Docker host, a new service gets the image that other services use under the same tag.
-    return ([...usable, ...kept].find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]))?.pin
+    const { pin } =
+      [...usable, ...kept].find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]) ?? {}
+    // The image of a failed deploy counts as missing, unless an earlier one can stand in for it.
+    const isRejected = [...rejected, ...undone].some(({ image }) => image === imageText(pin ?? {}))
+    return isRejected && goodPinOf(name, stack.services, memory) === undefined ? undefined : pin
   }
   const pins = new Map(stack.services.map((spec) => [spec.name, knownPinOf(spec)]))
   return {
@@ -42,6 +47,18 @@ export function withKnownImages(stack: Stack, { images, undone = [] }: StackMemo
     }),
     builds: stack.builds.filter(({ service }) => pins.get(service) === undefined),
   }
+}
+
+/** A service's latest image that has worked and was not rolled back. A new service gets that of another with the same tag. */
+export function goodPinOf(
+  name: string,
+  services: readonly ServiceSpec[],
+  { lastGood = [], undone = [] }: StackMemory,
+): ImagePin | undefined {
+  // A leader of skein 0.10.0 omits `lastGood` after a rollback.
+  const good = [...undone.flatMap(({ kept }) => kept), ...lastGood]
+  const tagIn = (service: string) => services.find((each) => each.name === service)?.task.image
+  return (good.find(({ service }) => service === name) ?? good.find(({ service }) => tagIn(service) === tagIn(name)))?.pin
 }
 
 /** The services for which this deploy looks up or builds an image, although one was prepared. */

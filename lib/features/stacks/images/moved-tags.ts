@@ -62,7 +62,7 @@ export async function outdatedTagWarnings(flow: Workflow, removed: readonly Serv
   const outdated = await Promise.all(
     inCompose.map(async ({ spec }) => {
       const [tag = ''] = spec.task.image?.split('@') ?? []
-      // The removal must not depend on this check, which managers before 0.8.0 refuse.
+      // The removal must not depend on this check.
       const local = await withLocalImage(flow, { ...spec, task: { ...spec.task, image: tag } }).catch(() => spec)
       return [tag, spec.task.image].includes(local.task.image) ? [] : tag
     }),
@@ -77,7 +77,7 @@ export async function outdatedTagWarnings(flow: Workflow, removed: readonly Serv
 
 async function hasData({ cluster, call }: Workflow, { id, spec }: Service): Promise<boolean> {
   if (dataPathsOf(resolveServiceSpec(spec).resolved).length > 0) return true
-  // Only the cluster knows of a database in the image's VOLUME, and only from feature level 8.
+  // Only the cluster knows of a database in the image's VOLUME.
   const fates = await cluster.volumes.plan('remove', { ...call, services: [id] }).catch(() => [])
   return fates.some(({ kind }) => kind === 'database')
 }

@@ -20,7 +20,7 @@ import type {
 import { isPinned } from '../../images/choose-pin.js'
 import { checkServices, selectServices } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
-import { prepareImages, readMemory, rejectWithoutMemory } from '../memory.js'
+import { prepareImages, readMemory } from '../memory.js'
 import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './resolve.js'
 
 export async function pullStack(deps: ClientDeps, source: StackSource, o: StackPullOptions | undefined) {
@@ -68,7 +68,6 @@ async function load(flow: Workflow, source: StackSource, services: readonly stri
   checkServices(flow.name, services)
   const fullStack = await loadSource(flow, source, { enable: services })
   const { stack: selected } = selectServices(fullStack, { services, dependencies: false })
-  await rejectWithoutMemory(flow, flow.name)
   return { fullStack, selected }
 }
 

@@ -1,77 +1,54 @@
 /**
- * Keeps a deploy without a build from running an image that was built for a failed release (an earlier deploy of the stack), or
- * that a rollback has replaced. The tag still points to that "rejected" image. `StackMemory` is the cluster's record of these
- * images, and of those to use instead.
+ * Keeps a deploy without a build from running an image that an earlier deploy has built, if that deploy was refused, failed or was
+ * rolled back. The tag still points to that "rejected" image. `StackMemory` is the cluster's record of these images, and of those
+ * to use instead.
  */
 
+import { SkeinError } from '../../../base/errors.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { type ImagePin, imageText, withPin } from '../../../model/stacks/retained-service.js'
+import { imageText, withPin } from '../../../model/stacks/retained-service.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { isPinned } from '../../images/choose-pin.js'
-import { tagOf } from './known.js'
+import { goodPinOf, tagOf } from './known.js'
 
-interface Substitute {
-  readonly pin: ImagePin
-  readonly why: string
-}
+const advice = 'to retry that code, deploy with a build: omit --no-build, or use skein compose up --build'
 
 /**
  * Replaces such images. An image that the files pin, or that is about to be built, stays.
  * @param pinned The specs with their tags resolved.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if a service has no other image
  */
 export function withoutRejectedImages(
   pinned: readonly ServiceSpec[],
   { services, builds }: Pick<Stack, 'services' | 'builds'>,
   memory: StackMemory,
-  running: ReadonlyMap<string, ServiceSpec>,
 ): { readonly specs: readonly ServiceSpec[]; readonly remarks: readonly Remark[] } {
+  const { rejected = [], undone = [] } = memory
   const templates = new Map(services.map(({ name, task }) => [name, task]))
   const toBuild = new Set(builds.map(({ service }) => templates.get(service)?.image))
   const remarks: Remark[] = []
   const specs = pinned.map((spec) => {
-    const own = templates.get(spec.name)
+    const [own, image] = [templates.get(spec.name), imageText(spec.task)]
     if (own?.image === undefined || isPinned(own) || toBuild.has(own.image)) return spec
-    const substitute = afterFailure(spec, own.image, memory) ?? afterRollback(spec, own.image, memory, running.get(spec.name))
-    if (substitute === undefined) return spec
-    const text = `${spec.name} ${substitute.why}; to retry that code, deploy with a build: omit --no-build, or use skein compose up --build`
-    remarks.push({ type: 'warning', about: 'image', text })
+    if (builds.some(({ service }) => service === spec.name)) return spec
+    const [tag, good] = [own.image, goodPinOf(spec.name, services, memory)]
+    // Some deploys keep the running image without a look at its tag, and the user should learn that it is not the newest.
+    const isKept = good !== undefined && imageText(good) === image
+    const rolledBack = undone.find((each) => each.image === image || (isKept && tagOf(each.image) === tagOf(tag)))
+    const build = rolledBack ?? rejected.find((each) => each.image === image)
+    if (build === undefined || (good !== undefined && imageText(good) === build.image)) return spec
+    const why = rolledBack
+      ? `the ${tag} that release ${build.release} built was rolled back`
+      : `the newest ${tag} was built for a deploy that was refused or did not succeed`
+    if (good === undefined) {
+      const message = `${spec.name} has no image that has worked, and ${why}; ${advice}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'image', reason: 'image-unavailable' })
+    }
+    remarks.push({ type: 'warning', about: 'image', text: `${spec.name} keeps the earlier image, because ${why}; ${advice}` })
     const { localImage: _rejected, ...task } = spec.task
-    return withPin({ ...spec, task }, substitute.pin)
+    return withPin({ ...spec, task }, good)
   })
   return { specs, remarks }
-}
-
-function afterFailure(
-  { name, task }: ServiceSpec,
-  tag: string,
-  { rejected, lastGood = [] }: StackMemory,
-): Substitute | undefined {
-  const failed = rejected?.find(({ image }) => image === imageText(task))
-  const usable = lastGood.filter(({ pin }) => isPinned(pin) && tagOf(pin.image) === tagOf(tag))
-  const good = usable.find(({ service }) => service === name) ?? usable[0]
-  if (failed === undefined || good === undefined) return undefined
-  const why = `uses the image of the last good release, because the newest ${tag} was built for release ${failed.release}, which did not succeed`
-  return { pin: good.pin, why }
-}
-
-function afterRollback(
-  { name, task }: ServiceSpec,
-  tag: string,
-  memory: StackMemory,
-  running?: ServiceSpec,
-): Substitute | undefined {
-  for (const { image, release, kept } of memory.undone ?? []) {
-    // The rollback of one service does not concern the others that run the image.
-    if (running !== undefined && imageText(running.task) === image) continue
-    const own = kept.find(({ service }) => service === name)
-    const { pin } = own ?? kept[0] ?? {}
-    // Some deploys keep the running image without a look at its tag, and the user should learn that it is not the newest.
-    const isKept = own !== undefined && imageText(task) === imageText(own.pin) && tagOf(tag) === tagOf(image)
-    const why = `keeps the earlier image, because the ${tag} that release ${release} built was rolled back`
-    const isFailure = memory.rejected?.some((each) => each.image === image)
-    if (pin !== undefined && (imageText(task) === image || (isKept && !isFailure))) return { pin, why }
-  }
-  return undefined
 }

@@ -14,13 +14,14 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { DeployFence } from '../../../model/stacks/release.js'
-import { builderPrefix, pinOf, withConstraint, withPin } from '../../../model/stacks/retained-service.js'
+import { builderPrefix, imageText, pinOf, withConstraint, withPin } from '../../../model/stacks/retained-service.js'
 import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { BuildSpec, BuiltImage } from '../../../protocol/contract/data/images.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import { isPinned } from '../../images/choose-pin.js'
+import { recordBuild } from '../memory.js'
 
 /**
  * The builds that a deploy will run. Stack files are often copied without their sources, so a named image is pulled instead.
@@ -62,7 +63,7 @@ export async function withImagesPinned(
   )
 }
 
-/** Pins a bare tag to the image that the service's engines have under it, if they have pulled one. Needs level 8. */
+/** Pins a bare tag to the image that the service's engines have under it, if they have pulled one. */
 export async function withLocalImage({ calls, call, name: caller }: Workflow, spec: ServiceSpec): Promise<ServiceSpec> {
   const {
     name,
@@ -119,6 +120,9 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
     const earlier = results.filter((each) => isDeepStrictEqual(each.inputs, inputs))
     const built = (await reuseBuild(flow, earlier, image, fence)) ?? (await build(flow, service, fence, { ...inputs, image }))
     results = [...results.filter((each) => each.image !== image), { inputs, image, built }]
+    // The tag has moved, whatever becomes of this deploy. An image that stays on its builder has an id only once it is pinned.
+    const shown = built.stored === undefined ? built.image : `${built.image}@${built.stored}`
+    if (fence && shown.includes('@')) await recordBuild(flow, stack.name, service, shown)
     const users = stack.services.filter(({ name, task }) => name === service || (task.image === image && !builders.has(name)))
     for (const user of users) {
       const { image: name, stored } = built
@@ -128,6 +132,8 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
       const stays = !built.isPushed && stored === undefined
       // Pinned at once, because the next build may move the same tag.
       specs.set(spec.name, await withImagePinned(flow, stays ? withConstraint(spec, `${builderPrefix}${built.node}`) : spec))
+      const pinned = imageText((specs.get(spec.name) as ServiceSpec).task)
+      if (fence && user.name === service && pinned !== shown) await recordBuild(flow, stack.name, service, pinned ?? shown)
       const hint = 'to run it anywhere, name a registry in `image`'
       if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${hint}`)
     }

@@ -38,7 +38,7 @@ export interface ModeContext {
   readonly volumes: readonly Pick<Volume, 'name' | 'nodeName' | 'isUnchanged' | 'namespace'>[]
 }
 
-/** The node that the cluster has on record for the stack. Undefined below level 8, and if that node was removed. */
+/** The node that the cluster has on record for the stack. Undefined if there is none, or that node was removed. */
 export function recordedHostOf(hosts: readonly SurveyedHost[]): SurveyedHost | undefined {
   return hosts.find(({ isStackNode }) => isStackNode)
 }

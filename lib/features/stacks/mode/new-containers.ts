@@ -3,8 +3,6 @@
  * volumes are then lost.
  */
 
-import type { Workflow } from '../../../control/client/workflow.js'
-import { nodeSupports } from '../../../model/level.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
@@ -15,11 +13,10 @@ import {
   shareContainers,
   startFirstText,
 } from '../../../model/stacks/container-reuse.js'
-import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { updateOrderOf } from '../../../model/tasks/update-order.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
-import { isBelowLevel } from '../deploy/read-site.js'
 
 interface Update {
   readonly current: Pick<Service, 'spec' | 'running'>
@@ -27,15 +24,9 @@ interface Update {
 }
 
 /** Leaves out the updates that stop first to keep their containers. */
-export async function containerNotesOf(
-  flow: Workflow,
-  updates: readonly Update[],
-  o: { readonly isRollback?: boolean },
-): Promise<readonly Remark[]> {
-  const inPlace = updates.filter(({ current, spec }) => restartsInPlace(current.spec, spec))
-  const kept = inPlace.length === 0 || (await isBelowLevel(flow, 'restartsInPlace')) ? [] : inPlace
+export function containerNotesOf(updates: readonly Update[], o: { readonly isRollback?: boolean }): readonly Remark[] {
   return newContainerNotes(
-    updates.filter((update) => !kept.includes(update)),
+    updates.filter(({ current, spec }) => !restartsInPlace(current.spec, spec)),
     o,
   )
 }
@@ -59,17 +50,6 @@ export function routedContainerWarnings(specs: readonly ServiceSpec[], routed: r
     const text = `${spec.name} is on the routed network ${network}, so every restart erases its files outside volumes; keep its data in volumes, and set \`x-skein-reuse-container: false\` to silence this warning`
     return { type: 'warning', about: 'mode', text }
   })
-}
-
-export async function warnOfOlderNode(flow: Workflow, specs: readonly ServiceSpec[]): Promise<void> {
-  const stackNode = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
-  if (stackNode === undefined) return
-  const node = (await flow.cluster.nodes.list(flow.call)).items.find(({ name }) => name === stackNode)
-  if (node?.description?.software !== undefined && !nodeSupports(node, 'containerReuse'))
-    flow.warn(
-      'mode',
-      `${stackNode} runs an older release, so every restart erases a container's files outside volumes; upgrade it`,
-    )
 }
 
 function noteOn({ current, spec }: Update, { isRollback }: { readonly isRollback?: boolean }): string | undefined {

@@ -1,10 +1,8 @@
 /** Warns of the data that a move from Docker Compose would leave behind, because Compose keeps it in volumes without a name. */
 
 import { posix } from 'node:path'
-import { isSkeinError } from '../../../base/errors.js'
 import { commandText } from '../../../base/text/command-text.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { slotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import type { UnnamedVolume } from '../../../model/data/unnamed-volume.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
@@ -19,17 +17,12 @@ export async function warnOfUnnamedVolumes(flow: Workflow, prepared: PreparedDep
   // The nodes are surveyed for Compose mode, and for the first deploy of a plain Compose file.
   if (created.length === 0 || hosts.length === 0 || namespace !== undefined) return
   const project = created[0]?.labels?.[modeLabels.project] ?? stack.name
-  const { items, unchecked } = await flow.calls
-    .call('stacks.unnamedVolumes', { project }, flow.call, { name: flow.name })
-    .catch((error: unknown) => {
-      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-      return { items: [], unchecked: hosts.map(({ name }) => name) }
-    })
+  const { items, unchecked } = await flow.calls.call('stacks.unnamedVolumes', { project }, flow.call, { name: flow.name })
   const unknown = unchecked.filter((node) => created.some((spec) => hostsFor(spec, { hosts }).some(({ name }) => name === node)))
   if (unknown.length > 0 && prepared.mode === 'compose' && idle.length === 0)
     flow.note(
       'volume',
-      `${unknown.join(', ')}: not checked for data in Docker Compose's unnamed volumes; that needs a responsive engine, and feature level ${levelFor('unnamedVolumes')}`,
+      `${unknown.join(', ')}: not checked for data in Docker Compose's unnamed volumes; that needs a responsive engine`,
     )
   const known = items.length === 0 ? [] : (await flow.cluster.volumes.list(flow.call)).items.map(({ name }) => name)
   // A deploy starts the service before the user can import. After a plan the volume is still empty, or must not be overwritten.

@@ -20,7 +20,6 @@ import { selectServices } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
 import { sendFiles } from '../deploy/stack-files.js'
 import { rememberImage } from '../images/prepare.js'
-import { rejectWithoutMemory } from '../memory.js'
 import { withVolumes } from './extra-volumes.js'
 import { runSpecOf } from './run-spec.js'
 
@@ -44,7 +43,6 @@ export async function runFromFiles(
       throw invalidOption(option, `${flow.name}: ${option}: expected a list of strings`, undefined)
   const fullStack = await loadSource(flow, source, { enable: [service] })
   const { named, stack: needed } = selectServices(fullStack, { services: [service], dependencies })
-  await rejectWithoutMemory(flow, flow.name)
   const prepare = async () => {
     const selection = { services: named, dependencies: false, prune: false, isOneOff: true }
     const prepared = await prepareDeploy(flow, fullStack, { ...selection, ...knownImages, mode })

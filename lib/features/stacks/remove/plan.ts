@@ -11,9 +11,9 @@ import type { Call } from '../../../protocol/contract/call.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemoveStackOptions, StackDetails } from '../../../protocol/contract/stacks.js'
-import { readMemory, rejectWithoutMemory } from '../memory.js'
+import { readMemory } from '../memory.js'
 import { getStack, runsOf } from '../read.js'
-import { releasesOver, withoutHistory } from '../releases.js'
+import { releasesOver } from '../releases.js'
 import type { VolumeRemovalInput } from './doomed-volumes.js'
 import { chooseVolumes } from './volumes.js'
 
@@ -37,8 +37,6 @@ export async function planRemoval(
   o: RemoveStackOptions,
 ) {
   checkOptions(flow.name, stacks, o)
-  if (o.services || o.keepHistory || o.keepSettings || o.volumes)
-    await rejectWithoutMemory(flow, 'a removal of services or volumes, or one that keeps the history,')
   const all = await Promise.all(stacks.map((stack) => removalOf(flow, stack, o)))
   const ofAll = o.volumes ? await chooseVolumes(flow, all) : undefined
   const isDue = await Promise.all(
@@ -162,8 +160,8 @@ export async function objectsToRemove(
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
  */
 async function isToBeRemoved(flow: Workflow, stack: string, call: Call, isKnown: boolean): Promise<boolean> {
-  const recall = () => releasesOver(flow.calls).recall({ stack }, call).catch(withoutHistory)
-  const removal = call.requestId === undefined ? undefined : (await recall())?.removal
+  const recall = () => releasesOver(flow.calls).recall({ stack }, call)
+  const removal = call.requestId === undefined ? undefined : (await recall()).removal
   if (removal !== undefined) return removal === 'begun'
   if (isKnown) return true
   await rejectUnknownStack(flow, stack).catch(async (error: unknown) => {

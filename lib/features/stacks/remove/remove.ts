@@ -22,7 +22,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemovedStack, RemoveStackOptions, StackEvent, StackSummary } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import { outdatedTagWarnings } from '../images/moved-tags.js'
-import { releasesOver, requestOf, withoutHistory } from '../releases.js'
+import { releasesOver, requestOf } from '../releases.js'
 import { objectsToRemove, planRemoval, stillStopping } from './plan.js'
 import { removeVolume } from './volumes.js'
 
@@ -47,7 +47,7 @@ export async function removeStacks(
   const releases = releasesOver(flow.calls)
   for (const { stack, keepsHistory } of removals) {
     if (keepsHistory || o?.keepSettings) await releases.down({ stack, keepsHistory }, callFor(stack))
-    else await releases.forget(stack, callFor(stack)).catch(withoutHistory)
+    else await releases.forget(stack, callFor(stack))
   }
   // Read the stack again, because a deploy may have written until the fence was set.
   const stacks = (await Promise.all(removals.map((removal) => objectsToRemove(flow, removal)))).flat()

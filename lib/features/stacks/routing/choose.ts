@@ -37,7 +37,7 @@ export function chooseRouting(stack: Stack, stored: ReadonlyMap<string, Network>
   })
   if (changed.length > 0) throw conflict(conversionText(stack, changed))
   return stack.networks.map((input) => {
-    // Older managers do not know the field, even if it is false.
+    // The field is either true or absent.
     const { routed: _, ...network } = input
     if (!isWanted(input)) return network
     rejectUnroutable(network)

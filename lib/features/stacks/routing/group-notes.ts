@@ -1,27 +1,22 @@
 /** Names the groups of clustered software in a plan, and in a deploy that updates one of their services. */
 
-import type { Workflow } from '../../../control/client/workflow.js'
-import { supports } from '../../../model/capabilities.js'
 import { groupsOf } from '../../../model/routed/groups.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
-import { levelOfCluster } from '../releases.js'
 
 /**
  * @param specs The stack's services after the deploy.
  * @param routed The names of the networks that are routed then.
  * @param updated The names of the services that change. Undefined for a plan.
  */
-export async function groupNotes(
-  flow: Workflow,
+export function groupNotes(
   specs: readonly ServiceSpec[],
   routed: readonly string[],
   updated: readonly string[] | undefined,
-): Promise<readonly Remark[]> {
+): readonly Remark[] {
   const groups = groupsOf(specs, routed).filter((group) =>
     group.some(({ name, availability }) => availability === undefined && (updated?.includes(name) ?? true)),
   )
-  if (groups.length === 0 || !supports(await levelOfCluster(flow, flow.call), 'memberGroups')) return []
   return groups.map((group) => {
     const members = group.length > 1 ? group.map(({ name }) => name).join(', ') : `the replicas of ${group[0]?.name}`
     const text = `${members} are members of one group, so they stop one at a time, and only while the others work`

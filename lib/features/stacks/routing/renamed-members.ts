@@ -24,8 +24,7 @@ export function admitRenamedMembers(
   const specs = current.map(({ spec }) => spec)
   const groups = groupsOf(specs, routed).map((group) => current.filter(({ spec }) => group.includes(spec)))
   if (groups.length === 0) return []
-  // `sharesAddresses` selects the leader's plan, which also stops services that stay but exchange their volumes.
-  const planner = new ReleasePlanner({ ...intent, sharesAddresses: true })
+  const planner = new ReleasePlanner(intent)
   return groups.flatMap((group) => {
     const renamed = group.filter(({ name, stopped }) => planner.isStopped(name) && !stopped)
     if (renamed.length === 0) return []

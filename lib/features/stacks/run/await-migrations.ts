@@ -22,6 +22,8 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
   const { flow, planner, release, run } = context
   const { clock, call, remainingMs = Infinity } = flow
   const [endMs, subject] = [clock.now() + remainingMs, step.migration.held.join(', ')]
+  const { dependencies } = step.migration
+  const awaited = dependencies ? `update of ${dependencies.join(', ')}` : `migration ${step.names.join(', ')}`
   let stuckSinceMs: number | undefined
   for (;;) {
     flow.throwIfAborted()
@@ -43,7 +45,7 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
       throw new SkeinError(code, `the release did not update ${subject}: ${reason}`, { task: undefined, reason, lines: [] })
     }
     if (clock.now() >= endMs) {
-      const message = `the release did not update ${subject}, because the deploy timed out during the migration ${step.names.join(', ')}`
+      const message = `the release did not update ${subject}, because the deploy timed out during the ${awaited}`
       throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: subject, running: 0, desired: 0 })
     }
     const changed = new AbortController()

@@ -19,22 +19,23 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { rejectTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
-import { awaitedVersions, builtImagesMax, mapSpecs, nextStep, type ReleaseRun } from '../../../model/stacks/release-run.js'
+import { awaitedVersions, isMigrationStep, mapSpecs, nextStep, type ReleaseRun } from '../../../model/stacks/release-run.js'
 import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
 import { rejectViolations } from '../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
+import { rejectLostGuards, routesOf } from '../../../model/traffic/stack-guards.js'
 import type { releaseRunMethods } from '../../../protocol/contract/release-runs.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { measureSpec } from '../../../protocol/store/resources/release/capture.js'
+import { measureSpec, servicesOfStack } from '../../../protocol/store/resources/release/capture.js'
 import {
   overtakingOfRemoval,
   rejectOvertaken,
   supersededDeployError,
 } from '../../../protocol/store/resources/release/fence-ops.js'
+import { declaredRoutesOf } from '../../../protocol/store/resources/release/queries.js'
+import { evaluateRelease } from '../outcomes.js'
+import { buildsToInherit, forgetUnreleasedBuilds } from '../own-builds.js'
 import { forgetDeployedImages } from '../prepared-images.js'
-import { rejectedImagesOf } from '../rejected-images.js'
-import { evaluateRelease } from '../release-result.js'
-import { buildsToInherit } from '../undone-builds.js'
 import { submittedIntent } from './submission.js'
 
 /** The longest time for which `releases.read` long-polls for the next step. */
@@ -82,30 +83,36 @@ export function releaseRunHandlers({
         const specs = checked(params.specs, context)
         const planner = new ReleasePlanner(submittedIntent(view(), release, { ...params, specs }))
         rejectImpossible(planner, stack, context)
+        if (!params.revertAccessRules && !planner.intent.isRollback) {
+          const present = servicesOfStack(view(), ref).map(({ spec }) => spec)
+          rejectLostGuards(present, declaredRoutesOf(view(), ref), [...planner.specs.values()], planner.pruned)
+        }
         const { role: _role, ...submitter } = context.principal
-        // Carry over the list of images that were built for failed releases, which deploys without a build must avoid.
-        const rejectedImages = rejectedImagesOf(view(), ref, store.time.peek()).slice(-builtImagesMax)
-        const inherits = supports(view().cluster, 'undoneBuilds')
-        const earlierBuilds =
-          inherits && buildsToInherit(view(), ref, planner.intent.isRollback ? [] : [...planner.specs.values()])
+        const steps = planner.steps()
+        const declared = planner.intent.services.flatMap(
+          ({ action, found, spec = found?.spec }) => (action !== 'prune' && spec) || [],
+        )
+        const holdsRoutes = supports(view().cluster, 'releaseMarks') && steps.some(isMigrationStep)
+        const earlierBuilds = buildsToInherit(view(), ref, store.time.peek())
         // The run refers to specs by digest. `intent` has an action for each service. `takeovers` are the services that stop to
         // make way for a successor, each with the spec that starts it again.
         const run: ReleaseRun = {
           intent: mapSpecs(planner.intent, (spec) => measureSpec(spec).digest),
           takeovers: planner.takeovers.map((each) => ({ ...each, undo: measureSpec(each.undo).digest })),
-          steps: planner.steps(),
+          steps,
           results: [],
           place,
           submitter: withoutUndefined(submitter),
           ...(withinMs !== undefined && { deadlineAtMs: store.time.peek() + withinMs }),
-          ...(builtImages && supports(view().cluster, 'builtImages') && { builtImages }),
-          ...(rejectedImages.length > 0 && { rejectedImages }),
-          ...(earlierBuilds && { earlierBuilds }),
+          ...(holdsRoutes && { declaredRoutes: routesOf(declared) }),
+          ...(builtImages && { builtImages }),
+          ...(earlierBuilds.length > 0 && { earlierBuilds }),
         }
         const ops: readonly Op[] = [
           { op: 'release.stage', ...ref, specs },
           { op: 'release.submit', ...ref, run },
           ...forgetDeployedImages(view(), stackIn(stack, context)),
+          ...forgetUnreleasedBuilds(view(), stackIn(stack, context)),
         ]
         return submit(ops, { ...context, deploy: { stack, place, release: id } })
       }),

@@ -17,7 +17,6 @@ import { idFrom } from '../../../control/manager/api/object-id.js'
 import { type ControllerLoop, type ControllerRound, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { startedTasksOf } from '../../../control/orchestrator/index.js'
-import { supports } from '../../../model/capabilities.js'
 import { truncateEventText } from '../../../model/event.js'
 import { OptionWarnings } from '../../../model/option-warnings.js'
 import { awaitsCompletion, isScheduled } from '../../../model/spec/migration.js'
@@ -110,7 +109,6 @@ class LeaderRun {
   /** A migration that has not begun when its release gives up must not change the schema later, with nobody watching. */
   #cancellations(run: ReleaseRun, step: ReleaseStep, op: Op): readonly Op[] {
     if (op.op !== 'release.fail' || !isMigrationStep(step) || !givingUpCodes.includes(op.failure.error.code)) return []
-    if (!supports(this.#deps.store.view().cluster, 'cancelledRuns')) return []
     const written = writtenBy(run, 'write', 'retry')
     return step.names.flatMap((name) => written.get(name) ?? []).map((version) => ({ op: 'migration.cancel', ...version }))
   }
@@ -166,8 +164,7 @@ class LeaderRun {
       const failure = failureOf(context, error)
       // Only a proof fails although each service has converged: it has found a successor that runs nowhere.
       const isRefused = step.type === 'prove' && !stop.signal.aborted && failure.verdicts.every((each) => !each.error)
-      const isWritten =
-        supports(store.view().cluster, 'submittedSpecs') && !hasUpdatesLeft(run) && !isTakingOver(run) && !isRefused
+      const isWritten = !hasUpdatesLeft(run) && !isTakingOver(run) && !isRefused
       const restoring = isWritten ? stepsWithoutRemovals(run) : restoringSteps(this.#planner, run, failure)
       return { op: 'release.fail', ...this.#ref, failure, restoring }
     } finally {
@@ -179,7 +176,7 @@ class LeaderRun {
   #isMigrating(name: string): boolean {
     const view = this.#deps.store.view()
     const service = view.serviceByName(name, this.#ref.namespace)
-    if (service === undefined || !supports(view.cluster, 'migrationSteps')) return false
+    if (service === undefined) return false
     // The services that awaited it have been updated or pruned by now.
     const wasAwaited = [...this.#planner.found.values()].some(
       ({ spec }) => awaitsCompletion(spec, name) && !isScheduled(service.spec),
@@ -286,7 +283,7 @@ class LeaderRun {
     // A long-lived connection to a replaced task must not delay the switch of routes.
     const ignoresDraining = step.type === 'prove' && run.steps[run.results.length + 1]?.type === 'serve'
     // Steps use only these members. Staged specs name no files to upload.
-    const used: Pick<Cluster, 'follow' | 'clusterStatus'> & { readonly services: ReturnType<typeof servicesOver> } = {
+    const used: Pick<Cluster, 'follow'> & { readonly services: ReturnType<typeof servicesOver> } = {
       services: servicesOver(calls, () => Promise.reject(new Error('a staged spec names a local file'))),
       follow: (goals, limits) =>
         followGoals(
@@ -295,7 +292,6 @@ class LeaderRun {
           goals.map((goal) => ({ ...goal, ignoresDraining })),
           limits,
         ),
-      clusterStatus: (call) => calls.call('status', {}, call),
     }
     const flow: Workflow = new Workflow({ ...calls, logger, cluster: used as Cluster }, 'stacks.deploy', o)
     return flow

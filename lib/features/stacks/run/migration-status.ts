@@ -4,7 +4,7 @@
  * and is open once it is met.
  */
 
-import { completionGate, policyOf } from '../../../control/orchestrator/index.js'
+import { completionGate, dependencyUpdateGate, policyOf } from '../../../control/orchestrator/index.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { awaitedVersions, type MigrationStep, type RunProgress } from '../../../model/stacks/release-run.js'
@@ -44,14 +44,18 @@ export function migrationStepStatus(
     deadlineMs: Math.max(0, ...limits.map(({ progressDeadlineMs }) => progressDeadlineMs)),
     isPausing: policies.some(({ onFailure }) => onFailure !== 'rollback'),
   })
-  const statuses = step.names.map((name): MigrationStepStatus => {
+  const statuses = [...step.names, ...(step.migration.dependencies ?? [])].map((name): MigrationStepStatus => {
     const { id = '', specVersion = 0 } = versions.get(name) ?? {}
     const service = view.service(id)
+    const isMigration = step.names.includes(name)
+    const what = `${isMigration ? 'the migration' : 'its dependency'} ${name}`
     const failed = (reason: string): MigrationStepStatus =>
       step.migration.optional.includes(name) ? { state: 'passed' } : { state: 'failed', reason }
-    if (service === undefined) return failed(`the migration ${name} was removed`)
-    if (isUndone(service, specVersion)) return failed(`the migration ${name} was rolled back`)
-    const gate = completionGate(view, service)
+    if (service === undefined) return failed(`${what} was removed`)
+    if (isUndone(service, specVersion)) return failed(`${what} was rolled back`)
+    if (!isMigration && service.rollout?.phase === 'paused' && !service.rollout.isPausedByRequest)
+      return failed(`the update of ${what} has failed`)
+    const gate = isMigration ? completionGate(view, service) : dependencyUpdateGate(view, service)
     if (gate.state === 'failed') return failed(gate.reason)
     // A canary that needs manual promotion ends the deploy call. The held services are written, and their tasks wait for the
     // promotion.

@@ -11,7 +11,6 @@ import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/erro
 import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
 import { timeoutCodes } from '../../../control/client/waiting/goals.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { supports } from '../../../model/capabilities.js'
 import { truncateEventText } from '../../../model/event.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { claimMs, type Release, type ReleaseStage } from '../../../model/stacks/release.js'
@@ -19,7 +18,7 @@ import { storedWarnings } from '../../../model/stacks/release-warnings.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
-import { levelOfCluster, releasesOver, withoutHistory } from '../releases.js'
+import { releasesOver } from '../releases.js'
 
 /** The last report has its own deadline, because that of the deploy may be used up. An aborted caller waits for it. */
 const lastReportWithinMs = 800
@@ -29,7 +28,7 @@ type Attempt = Pick<MethodParams<'releases.begin'>, 'stack' | 'since' | 'place'>
 type Report = Omit<MethodParams<'releases.report'>, 'stack' | 'id'>
 
 export class OpenRelease {
-  /** Undefined where the cluster keeps no releases, and for a deploy that changes nothing. */
+  /** Undefined for a deploy that changes nothing. */
   number: number | undefined
   readonly #flow: Workflow
   readonly #attempt: Attempt
@@ -42,8 +41,8 @@ export class OpenRelease {
 
   /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy of the stack has written since it was read */
   static async begin(flow: Workflow, params: MethodParams<'releases.begin'>): Promise<OpenRelease> {
-    const begun = await releasesOver(flow.calls).begin(params, flow.call).catch(withoutHistory)
-    return new OpenRelease(flow, params, begun ?? undefined)
+    const begun = await releasesOver(flow.calls).begin(params, flow.call)
+    return new OpenRelease(flow, params, begun)
   }
 
   /** The leader's handle on a submitted release. @param nowMs By the store's clock. */
@@ -82,7 +81,7 @@ export class OpenRelease {
    */
   async askForVerdict(error?: unknown): Promise<void> {
     if (error === undefined) await this.#report({ stage: 'written', outcome: 'succeeded' })
-    else if (!hasGivenUp(error)) await this.#report(await this.#failureOf(error))
+    else if (!hasGivenUp(error)) await this.#report(this.#failureOf(error))
   }
 
   /**
@@ -164,17 +163,14 @@ export class OpenRelease {
 
   async fail(error: unknown): Promise<void> {
     // The cluster continues to roll out what was written, whether or not the caller waits.
-    if (!this.#hasEnded && !(hasGivenUp(error) && this.#stage === 'written')) await this.#end(await this.#failureOf(error))
+    if (!this.#hasEnded && !(hasGivenUp(error) && this.#stage === 'written')) await this.#end(this.#failureOf(error))
   }
 
-  async #failureOf(error: unknown): Promise<Report> {
+  #failureOf(error: unknown): Report {
     const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
     const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'
     const [firstLine = ''] = messageOf(error).split('\n', 1)
-    // An older manager rejects a field that it does not know.
-    const hasCode =
-      outcome === 'failed' && supports(await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0), 'releaseResults')
-    const ofError = hasCode && error instanceof SkeinError && { code: error.code }
+    const ofError = outcome === 'failed' && error instanceof SkeinError && { code: error.code }
     return { stage: 'partial', outcome, reason: isAborted ? '' : truncateEventText(firstLine), ...ofError }
   }
 

@@ -1,8 +1,8 @@
 /**
  * In a "takeover", a deploy stops a service ("sets it aside") so that a successor can use its volume or port. If a later deploy
- * interrupts it, that deploy normally inherits the takeover, but `docker stack deploy` and older clients cannot.
+ * interrupts it, that deploy normally inherits the takeover, but `docker stack deploy` cannot.
  *
- * For those cases, this decides whether to restart the stopped service, remove it or its failed successor, or wait. A "rival" is
+ * For that case, this decides whether to restart the stopped service, remove it or its failed successor, or wait. A "rival" is
  * a service that cannot run together with the stopped one, and is "proven" once its version is known to work.
  */
 

@@ -5,16 +5,16 @@
 
 import { isSkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { releasesOver, withoutHistory } from '../releases.js'
+import { releasesOver } from '../releases.js'
 
-/**
- * Undefined if the managers are too old to order deploys (below feature level 6), and for a caller that may not write. Such a
- * caller can still wait for an unchanged stack.
- */
+/** Undefined for a caller that may not write. Such a caller can still wait for an unchanged stack. */
 export async function takePlaceInLine({ calls, call }: Workflow): Promise<number | undefined> {
   return await releasesOver(calls)
     .enter(call)
-    .catch((error: unknown) => (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') ? undefined : withoutHistory(error)))
+    .catch((error: unknown) => {
+      if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return undefined
+      throw error
+    })
 }
 
 /** A deploy that began later has won. */

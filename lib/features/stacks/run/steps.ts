@@ -1,6 +1,6 @@
 /**
- * Executes one step of a release (a stack deploy) through the control API. It runs on the leader, or in the client below feature
- * level 7.
+ * Executes one step of a release (a stack deploy) through the control API. It runs on the leader, or in the client for a deploy
+ * that changes nothing.
  *
  * A step changes one service or waits; a `prove` step waits until the new versions work. `found` is a service as it was before
  * the deploy. A "takeover" stops a service to make way for its successor, and after a failure "restoring" steps undo that.
@@ -12,7 +12,6 @@ import { goalAfter, type ServiceGoal } from '../../../control/client/follow/goal
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import type { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { supports } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
@@ -32,7 +31,6 @@ import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import { withLostRoutes } from '../legacy/return-routes.js'
 import { heldWrite } from './held-write.js'
 import type { OpenRelease } from './open-release.js'
 import { isOutdated, isOvertaken } from './place-in-line.js'
@@ -137,14 +135,12 @@ async function prove(
 
 /**
  * Executes a step on one service. `write` stores its new spec, and `retry` writes an unchanged spec again to restart a failed
- * service. `switch` writes the final spec, and takes its routes and ports from other services in the same command. `yield` and
- * `withdraw` give up routes or ports, and `return-routes` gives routes back after a failure.
+ * service. `withdraw` gives up routes or ports.
  */
 async function changeService(context: StepContext, step: ServiceStep): Promise<ReleaseStepResult['service']> {
   const { flow, planner, release, outcomes, run } = context
   const { services } = flow.cluster
   const { name, type } = step
-  if (type === 'write' && writtenBy(run, 'switch').has(name)) return undefined
   if (type === 'promote') return await promote(context, step)
   const found = planner.found.get(name)
   if (type === 'write' && found && hasWaitedForMigration(run)) return await writeHeld(context, step, found)
@@ -153,21 +149,15 @@ async function changeService(context: StepContext, step: ServiceStep): Promise<R
     if (current) await fenced(context, step, (call) => services.remove(current.id, call))
     return current
   }
-  if (type === 'switch' && !supports(await flow.cluster.clusterStatus(flow.call), 'routeTakeover')) return undefined
-  const spec =
-    type === 'return-routes' ? current && (await withLostRoutes(flow, planner, current.spec)) : specOfStep(planner, step, current)
+  const spec = specOfStep(planner, step, current)
   if (spec === undefined) return undefined
   try {
     const written = await fenced(context, step, (call) =>
-      current
-        ? replace(flow, current, spec, { ...call, ...(type === 'switch' && { takeFrom: step.from }) })
-        : services.create(spec, call),
+      current ? replace(flow, current, spec, call) : services.create(spec, call),
     )
-    if (type === 'write' || type === 'switch' || type === 'retry') outcomes.add(written)
+    if (type === 'write' || type === 'retry') outcomes.add(written)
     return written
   } catch (error) {
-    // The switch would replace tasks. The following steps move the addresses in two writes instead.
-    if (type === 'switch' && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'takeFrom') return undefined
     // A later deploy with the same spec retries the service itself.
     if (type === 'retry' && isOvertaken(error) && release.number === undefined) return undefined
     throw error
@@ -207,7 +197,7 @@ async function currentOf(
   { name, phase, type }: ServiceStep,
 ): Promise<FoundService | undefined> {
   const found = planner.found.get(name)
-  const isAsFound = !writtenBy(run, 'yield', 'withdraw', 'stop').has(name) && !(type === 'retry' && hasWaitedForMigration(run))
+  const isAsFound = !writtenBy(run, 'withdraw', 'stop').has(name) && !(type === 'retry' && hasWaitedForMigration(run))
   if ((phase === 'stopping' || phase === 'applying') && isAsFound) return found
   const id = type === 'remove' ? (found ?? writtenBy(run, 'write').get(name))?.id : name
   // The creation failed because somebody else has created a service of this name.

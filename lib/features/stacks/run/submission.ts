@@ -5,7 +5,6 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
 import {
@@ -53,7 +52,7 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
     }
     const found = findServiceForPlanner(view, name, release.namespace)
     if (found && service?.stopped && action !== 'prune') {
-      // The service may have been stopped after the client read it, and older clients do not support stopped services.
+      // The service may have been stopped after the client read it.
       if (starts && service.version === seen?.version) return [{ name, action, ...(spec && { spec }), found, starts }]
       if (starts || action === 'write') rejectStopped(service)
       return [{ name, action: 'leave', found, staysStopped: true }]
@@ -77,9 +76,8 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
     inherited,
     isDetached: input.isDetached,
     isRollback,
-    // On the leader, a service and its successor may declare the same route or port.
     sharesAddresses: true,
-    ...(supports(view.cluster, 'migrationSteps') && { awaitsMigrations: true }),
+    awaitsMigrations: true,
   }
 }
 

@@ -5,7 +5,6 @@
  */
 
 import * as v from 'valibot'
-import { supports } from '../../../model/capabilities.js'
 import {
   copyPrefix,
   copyVolumeOf,
@@ -99,7 +98,6 @@ export function missingMetadata(
 
 /** The metadata of snapshots that were pinned or unpinned since. A volume's labels cannot change, so it is written anew. */
 export function outdatedMetadata(view: StoreView, inventory: SnapshotInventory): readonly string[] {
-  if (!supports(view.cluster, 'pins')) return []
   const pins = new Map(settledIn(view, inventory).map(({ id, isPinned = false }) => [id, isPinned]))
   return metadataIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? metadataVolumeOf(id) : []))
 }
@@ -117,7 +115,7 @@ export function foundOps(view: StoreView, inventory: SnapshotInventory, copiesMa
     if (!hasData || !hasChanged) return []
     const found: Op = { op: 'spare.found', id, node: inventory.node, ...metadata }
     // Metadata may be out of date, so its pin applies only if there is no record.
-    const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined && supports(view.cluster, 'pins')
+    const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined
     return pins ? [found, { op: 'spare.pin', id, isPinned }] : [found]
   })
   return byCopy

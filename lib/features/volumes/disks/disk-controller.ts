@@ -14,11 +14,10 @@ import {
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import type { NodeEngines } from '../../../control/manager/engines/engines.js'
 import { sourceOf } from '../../../model/data/volume.js'
-import { nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { knowsDisks, lineageOf } from '../../../protocol/store/resources/disk/queries.js'
+import { lineageOf } from '../../../protocol/store/resources/disk/queries.js'
 import { isRetainedSnapshot, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { RecordChange } from '../../../protocol/store/watch/changes.js'
@@ -70,8 +69,6 @@ export class DiskController {
   }
 
   #round({ view }: ControllerRound): NextRound {
-    // Older managers cannot record sizes.
-    if (!knowsDisks(view)) return undefined
     // A binding is the cluster's record of which node has a volume's or directory's data.
     const bindings = bindingsByNode(view)
     const copies = new Map<string | undefined, string>()
@@ -84,10 +81,9 @@ export class DiskController {
       const names = bindings.get(id) ?? []
       this.#runIfDue(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
       const everyMs = names.length > 0 || view.disk(id) !== undefined ? roundMs : slowRoundMs
-      if (supportsMeasuring(node))
-        this.#runIfDue(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
-          this.#measure(id, names),
-        )
+      this.#runIfDue(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
+        this.#measure(id, names),
+      )
     }
     for (const { node } of view.disks())
       if (view.node(node) === undefined)
@@ -138,10 +134,10 @@ export class DiskController {
         { node: record.name, snapshots },
         'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
       )
-    const outdated = supportsMeasuring(record) ? outdatedMetadata(store.view(), inventory) : []
+    const outdated = outdatedMetadata(store.view(), inventory)
     for (const name of outdated) await engines.call(node, 'removeVolume', { name }, engineCallTimeoutMs, signal)
     const volumes = inventory.volumes.filter(({ name }) => !outdated.includes(name))
-    for (const metadata of supportsMeasuring(record) ? missingMetadata(store.view(), { ...inventory, volumes }) : [])
+    for (const metadata of missingMetadata(store.view(), { ...inventory, volumes }))
       await engines.call(node, 'noteCopy', metadata, engineCallTimeoutMs, signal)
     for (const name of orphanedMetadata(store.view(), inventory))
       await engines.call(node, 'removeVolume', { name }, engineCallTimeoutMs, signal)
@@ -163,8 +159,4 @@ export class DiskController {
       }),
     )
   }
-}
-
-function supportsMeasuring(node: Node): boolean {
-  return nodeSupports(node, 'disks')
 }

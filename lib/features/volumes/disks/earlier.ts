@@ -9,7 +9,6 @@ import { isFilesVolume } from '../../../model/data/files.js'
 import { ownerOfData, unscopedData } from '../../../model/data/volume.js'
 import type { EarlierData } from '../../../protocol/contract/namespaces.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { knowsDisks } from '../../../protocol/store/resources/disk/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 /** Data on a node, under its full name. */
@@ -64,11 +63,6 @@ export function adoptOps(
   namespace: string,
   id: string,
 ): readonly Op[] {
-  if (!knowsDisks(view))
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'adopt needs feature level 6; upgrade all managers first', {
-      what: 'level',
-      reason: 'upgrade-required',
-    })
   const ids =
     earlierData(view, responses)
       .get(namespace)

@@ -99,7 +99,7 @@ export function* findUnmeasured({ view }: ProblemContext): Generator<FoundProble
         severity: 'warning',
         title: `The quota volumeBytes of namespace ${scope} does not count the ${describeData(name)}`,
         detail: `${node?.name} reports no size for it`,
-        remedy: 'check that the data exists, and that the peer there is upgraded, may read the data, and has the program du',
+        remedy: 'check that the data exists, and that the peer there may read the data and has the program du',
         scope,
         // The first walk of a large volume takes minutes.
         graceMs: 300_000,

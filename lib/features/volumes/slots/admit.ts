@@ -57,9 +57,7 @@ export async function admitSlotVolumes(
   const slot = `${task.service}.${volumeSlotOf(task, spec)}`
   // Null if nothing is needed, or if the node chooses these volumes itself.
   const found =
-    wanted.length > 0 && recordsSlotVolumes(store.view(), node)
-      ? await engines.call(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
-      : null
+    wanted.length > 0 && recordsSlotVolumes(node) ? await engines.call(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs) : null
   const choose = () =>
     wanted.flatMap(([path, use]) => {
       const name = chooseVolume(store.view(), { task, spec, path, use, found: found ?? [] })

@@ -18,7 +18,6 @@ import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { chunksOf } from '../../../control/orchestrator/chunks.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
-import { levelOf, nodeLevelOf, nodeSupports } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
@@ -102,7 +101,7 @@ export class SlotVolumeController {
 
   async #round({ view, submit }: ControllerRound): Promise<NextRound> {
     for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
-    const nodes = this.#deps.engines.nodes().filter((node) => nodeSupports(node, 'volumeMarks'))
+    const nodes = this.#deps.engines.nodes()
     const automatic = byNode(view.automaticVolumes(), ({ name }) => volumeOwnerOf(view, name)?.node)
     const retired = byNode(view.dataCopies(), (copy) =>
       copy.retired && !copy.isDropped ? nodeOfCopy(view, copy)?.id : undefined,
@@ -112,17 +111,17 @@ export class SlotVolumeController {
     )
     for (const id of this.#surveys.keys()) if (view.node(id) === undefined) this.#forget(id)
     const waitsMs = nodes.flatMap((node) => [
-      this.#survey(view, node, retired.get(node.id) ?? []),
+      this.#survey(node, retired.get(node.id) ?? []),
       this.#inspectDue(view, node, automatic.get(node.id) ?? []),
     ])
     return nodes.length === 0 ? undefined : { againMs: Math.max(gatherMs, Math.min(...waitsMs)) }
   }
 
   /** Begins a survey if one is due. Returns the time until the next. */
-  #survey(view: StoreView, node: Node, retired: readonly DataCopy[]): number {
+  #survey(node: Node, retired: readonly DataCopy[]): number {
     const { id, stateAtMs } = node
     const nowMs = this.#deps.clock.now()
-    const state = [stateAtMs, nodeLevelOf(node), levelOf(view.cluster), this.#removals, ...retired.map(stateOf)].join()
+    const state = [stateAtMs, this.#removals, ...retired.map(stateOf)].join()
     const last = this.#surveys.get(id)
     const failures = last?.state === state ? last.failures : 0
     const usualMs = retired.length > 0 ? surveyMs.withRetired : surveyMs.other
@@ -167,7 +166,7 @@ export class SlotVolumeController {
     return due.length === unmeasured.length && !isReceiving(store.view(), node.id)
   }
 
-  /** Deletes the unrecorded volumes of slots that are gone, as releases before 0.8.0 did. */
+  /** Deletes the unrecorded volumes of slots that are gone. */
   async #prune(node: string, volumes: readonly SlotVolume[]): Promise<true> {
     const { store, engines } = this.#deps
     const recorded = recordedBySource(store.view())
@@ -194,7 +193,7 @@ export class SlotVolumeController {
     const { store, engines, clock } = this.#deps
     const nowMs = clock.now()
     const dueAtMs = (binding: VolumeBinding): number => nextInspectionAtMs(view, binding, this.#inspectionTimes.get(binding.name))
-    const watched = recordsSlotVolumes(view, node) ? bindings : []
+    const watched = recordsSlotVolumes(node) ? bindings : []
     const due = watched.filter((binding) => dueAtMs(binding) <= nowMs)
     if (due.length > 0)
       this.loop.spawn(`look ${node.id}`, async () => {
@@ -234,7 +233,7 @@ export async function surveyNode(
   submit: (ops: readonly Op[]) => Promise<unknown>,
   signal?: AbortSignal,
 ) {
-  if (!recordsSlotVolumes(store.view(), node)) return undefined
+  if (!recordsSlotVolumes(node)) return undefined
   const before = new Set([...automaticOn(store.view(), node.id), ...retiredOn(store.view(), node.id)])
   const found = await engines.call(node.id, 'findSlotVolumes', {}, 2 * lookUpMs, signal)
   if (found === null) return undefined

@@ -30,7 +30,7 @@ export async function rejectDroppedDatabase(deps: Deps, service: Service | undef
   // mounts.
   const bindings = slotVolumesOf(view, service).filter(({ name }) => !mounted.includes(pathOf(name)))
   const owners = bindings.map(({ name }) => volumeOwnerOf(view, name)?.node)
-  const nodes = deps.engines.nodes().filter((node) => owners.includes(node.id) && recordsSlotVolumes(view, node))
+  const nodes = deps.engines.nodes().filter((node) => owners.includes(node.id) && recordsSlotVolumes(node))
   if (nodes.length === 0) return
   const responses = await deps.engines.callAll(nodes, 'findImage', { image, ...scopedIn(view, namespaceOf(service)) }, lookUpMs)
   const found = responses.find(({ response }) => response.id !== undefined)?.response

@@ -22,7 +22,7 @@ export function hasLostItsSlot(view: StoreView, { service: id, slot, path }: Omi
   if (service === undefined || mode === undefined) return true
   // To the user, a VOLUME nested in a named volume is part of that volume, which outlasts its slot.
   if (path !== undefined && mountAround(path, service.spec.task.mounts) !== undefined) return false
-  // A parked slot has been scaled away, but keeps its data. Below feature level 6 none is parked, so services at zero replicas
+  // A parked slot has been scaled away, but keeps its data. Old releases parked none, so services at zero replicas
   // and autoscaled services keep all their data.
   if (mode.replicas === 0 || service.autoscaled !== undefined || service.parked?.some((each) => each.slot === slot)) return false
   if (mode.isGlobal || [...view.tasksOfSlot(id, slot)].some(({ desired }) => desired !== 'remove')) return false

@@ -10,7 +10,6 @@ import { idFrom } from '../../../control/manager/api/object-id.js'
 import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { isMeantToRun } from '../../../control/orchestrator/task-predicates.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { isActive } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
 import { composeStackOf, type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
@@ -20,13 +19,7 @@ import { isAllowed } from '../../../model/tenants/tenant.js'
 import type { BegunStackMove, stackMoveMethods } from '../../../protocol/contract/data/stack-moves.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { bindingsOfStack } from '../../../protocol/store/resources/stack/data.js'
-import {
-  hasLostItsNode,
-  membersOf,
-  projectPathsOf,
-  stackNodeOf,
-  stacksMayMove,
-} from '../../../protocol/store/resources/stack/queries.js'
+import { hasLostItsNode, membersOf, projectPathsOf, stackNodeOf } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
@@ -107,10 +100,6 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
 function stackNamed(view: StoreView, { namespace }: CallContext, name: string): StackNode {
-  if (!stacksMayMove(view)) {
-    const message = `moving a stack or restoring its project files needs feature level ${levelFor('stackNodes')}; upgrade the managers (skein level show)`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
-  }
   const of = { stack: name, ...inNamespace(namespace) }
   const stack = membersOf(view, of).length === 0 ? undefined : stackNodeOf(view, of)
   if (stack !== undefined) return stack

@@ -12,12 +12,7 @@ import { type StackNode, stackMoveCommand } from '../../../model/stacks/stack-no
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { bindingsMovingWithStack } from '../../../protocol/store/resources/stack/data.js'
-import {
-  composeStacks,
-  type ProjectPath,
-  projectPathsOf,
-  stacksMayMove,
-} from '../../../protocol/store/resources/stack/queries.js'
+import { composeStacks, type ProjectPath, projectPathsOf } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { activeTransferOf } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
@@ -108,7 +103,7 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
  */
 export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: string) => string, signal: AbortSignal) {
   const [view, ops, plans] = [deps.store.view(), [] as Op[], [] as TransferPlan[]]
-  for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
+  for (const stack of composeStacks(view)) {
     if (stack.node !== from.name) continue
     const names = bindingsMovingWithStack(view, stack)
     if (names.length + slotsOfStack(view, stack).length === 0 || activeTransferOf(view, names)?.kind === 'move') continue

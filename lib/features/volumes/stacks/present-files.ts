@@ -7,7 +7,7 @@ import type { NodeRef } from '../../../model/data/transfer.js'
 import { shellName } from '../../../model/data/volume.js'
 import type { StackNode } from '../../../model/stacks/stack-node.js'
 import { bindingsMovingWithStack, bindingsOfStack } from '../../../protocol/store/resources/stack/data.js'
-import { composeStacks, hasLostItsNode, projectPathsOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
+import { composeStacks, hasLostItsNode, projectPathsOf } from '../../../protocol/store/resources/stack/queries.js'
 import type { TransferDeps } from '../transfers/begin.js'
 import { stateOfFiles } from './read-files.js'
 
@@ -25,7 +25,7 @@ export function presentFileWarning(stack: StackNode, nodeName: string, path: str
 /** The warnings for the stacks that move to the new node along with this volume. */
 export async function warningsOfFollowers(deps: TransferDeps, binding: string, to: NodeRef): Promise<readonly string[]> {
   const [view, warnings] = [deps.store.view(), [] as string[]]
-  for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
+  for (const stack of composeStacks(view)) {
     const followed = hasLostItsNode(view, stack) ? bindingsOfStack(view, stack) : bindingsMovingWithStack(view, stack)
     if (stack.node === to.nodeName || !followed.includes(binding)) continue
     for (const path of await presentPaths(deps, stack, to.node)) warnings.push(presentFileWarning(stack, to.nodeName, path))

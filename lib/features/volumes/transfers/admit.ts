@@ -6,7 +6,6 @@
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
-import { supports } from '../../../model/capabilities.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { Admission } from '../../../model/data/volume.js'
 import { describeData, displaySourceOf, isPath, type SlotData, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
@@ -16,13 +15,7 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
-import {
-  dataOfTask,
-  foldersReadBy,
-  hasMarks,
-  volumeOwnerOf,
-  volumeOwnersOfTask,
-} from '../../../protocol/store/resources/volume/queries.js'
+import { dataOfTask, foldersReadBy, volumeOwnerOf, volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { writeHoldReason } from '../disks/holds.js'
@@ -66,13 +59,13 @@ export async function admitTask(
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   // On the first use of a volume or directory, ask the other nodes too, because one of them may already have the data.
-  const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
+  const isFirstUse = mounted.some(({ binding }) => isSought(binding, task))
   const [inspections, responses] = await Promise.all([
     sources.length === 0 ? [] : engines.call(ref, 'inspectData', { sources }, 2 * lookUpMs),
     engines.callAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
   ])
   const ops: Op[] = []
-  const service = supports(view.cluster, 'acceptedWriters') ? view.service(task.service)?.spec.name : undefined
+  const service = view.service(task.service)?.spec.name
   for (const [index, { binding, isWritten }] of mounted.entries()) {
     const { name } = binding
     const inspection = inspections[index]
@@ -97,9 +90,9 @@ export async function admitTask(
       const { node: to, inspection: found } = decision.to
       return waiting(rebindOps(view, { op: 'volume.bind', name, node: to, hasData: true, mark: found.mark, awaits: 'writers' }))
     }
-    if (decision.mark !== undefined && hasMarks(view)) ops.push({ op: 'volume.mark', name, node: ref, mark: decision.mark })
+    if (decision.mark !== undefined) ops.push({ op: 'volume.mark', name, node: ref, mark: decision.mark })
   }
-  if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
+  if (imagePaths.length > 0 && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
     ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })
   // Choose the volumes for the image's VOLUMEs and for anonymous mounts.
   const own = await admitSlotVolumes({ store, engines }, task, node, imagePaths)
@@ -176,10 +169,9 @@ function isCandidate(view: StoreView, task: Task, name: string, node: Node): boo
 /** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */
 export function explainOps(view: StoreView, task: Task, reason: string, binding?: string): readonly Op[] {
   if (task.observed === 'ready') return displaceOps(view, [task])
-  const byHand = hasMarks(view) ? '' : '; until all managers are upgraded, create or free the volume by hand'
   const status = taskStatus({
     code: 'waiting-for-data',
-    detail: reason + byHand,
+    detail: reason,
     ...(binding && { source: displaySourceOf(binding) }),
   })
   return task.observed === 'preparing' && task.message !== status.message

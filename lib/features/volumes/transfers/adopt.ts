@@ -14,7 +14,6 @@ import type { Op } from '../../../protocol/store/command.js'
 import { rejectTooManyVolumes } from '../../../protocol/store/resources/namespace/admit.js'
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
 import { placedWithStack } from '../../../protocol/store/resources/stack/queries.js'
-import { hasMarks } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { severalCopies } from './data-decision.js'
 
@@ -84,11 +83,10 @@ export function chooseCopies(
     // The slot's first task will ask again.
     if (users.every(({ spec, slot }) => slot > Math.max(1, spec.mode.replicas))) return []
     const names = candidates.map(({ node }) => ({ nodeName: node.name }))
-    const other = hasMarks(view) ? 'or with' : 'which needs every manager upgraded, or with'
     const isShared = planned.some(
       ({ service, spec }) => spec.mode.replicas > 1 && [1, 2].every((slot) => boundVolumesOf(spec, service, slot).includes(name)),
     )
-    const message = `${severalCopies(name, names, isShared)}, ${other} a placement constraint`
+    const message = `${severalCopies(name, names, isShared)}, or with a placement constraint`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is on several nodes', reason: 'transfer-refused' })
   })
 }

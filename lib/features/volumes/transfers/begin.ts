@@ -9,7 +9,6 @@ import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopBlockerOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
-import { supports } from '../../../model/capabilities.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { DataCopy, TransferPlan } from '../../../model/data/transfer.js'
 import { bindCommand, describeData, shellName, sourceOf } from '../../../model/data/volume.js'
@@ -136,7 +135,7 @@ export function returnPlan(view: StoreView, id: string, name: string): TransferP
   const lacks = `the ${describeData(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
   const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
   return {
-    ...(copy.isTried && supports(view.cluster, 'restoreSafeguards') && { warnings: [warning] }),
+    ...(copy.isTried && { warnings: [warning] }),
     id,
     kind: 'return',
     names: copy.names,

@@ -18,10 +18,7 @@ export interface DataQuery {
    * after a partial restore, and `writers` for existing data that containers of other tools may still write.
    */
   readonly binding: Pick<VolumeBinding, 'name' | 'hasData' | 'mark' | 'awaits' | 'acceptsWriters'>
-  /**
-   * The name of the task's service, to detect the same service still running under Compose or Swarm. Absent below feature level
-   * 8, where users could not accept such a second writer.
-   */
+  /** The name of the task's service, to detect the same service still running under Compose or Swarm. */
   readonly service?: string | undefined
   readonly isWritten: boolean
   readonly here: InspectedCopy

@@ -33,7 +33,7 @@ export async function imageVolumeWarning(
   const isHeld =
     resolved.mode.isGlobal || modeOfService(spec) === 'compose' || storageLocationsOf(resolved).some(({ data }) => data?.binds)
   if (isHeld && mounts === undefined) return undefined
-  const targets = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesQueriedMax)
+  const targets = engines.nodes(spec.placement?.constraints, driverOf(spec.task)).slice(0, enginesQueriedMax)
   const found = await engines.callAll(targets, 'findImage', { image, ...owner }, withinMs)
   const declared = found.flatMap(({ response }) => response.volumes ?? [])
   // A backup mode binds the volume, or says that its data does not matter.

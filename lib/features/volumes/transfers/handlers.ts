@@ -17,10 +17,9 @@ import { isServing } from '../../../control/orchestrator/task-predicates.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
-import { levelFor, supports } from '../../../model/capabilities.js'
 import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isLost } from '../../../model/data/rebuild.js'
-import { isMidway, legIdOf, noUndoWarning } from '../../../model/data/restore.js'
+import { isMidway, legIdOf } from '../../../model/data/restore.js'
 import { isSlotVolume, retiredPrefix, withoutEngineName } from '../../../model/data/slot-volume.js'
 import { ageText, type DataCopy, isActive, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
@@ -240,8 +239,6 @@ export function transferHandlers(
           dropIfFull(dataCopy, error),
         )
         const older = olderSnapshotMessage(deps.store, name, copy, dataCopy)
-        if (older !== undefined && !supports(view().cluster, 'restoreSafeguards'))
-          throw transferError(`${older}; name it with --copy`)
         const newer = backupAfter(dataCopy.atMs)
         const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, name, plan.to))]
         if (older !== undefined) warnings.push(`${older}, and is restored instead`)
@@ -390,12 +387,8 @@ function untouchedBy(view: StoreView, { spare = '', names }: Transfer): readonly
 }
 
 function presentRestore(view: StoreView, transfer: Transfer): Partial<VolumeTransfer> {
-  const { leg, parts } = transfer
+  const { leg, warnings } = transfer
   const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
-  const isUnguarded = !supports(view.cluster, 'restoreSafeguards') && parts.some(({ overwrites }) => overwrites)
-  const warnings = isUnguarded
-    ? [noUndoWarning(`the cluster is below feature level ${levelFor('restoreSafeguards')}`)]
-    : transfer.warnings
   return {
     ...(leg && isActive(transfer) && { leg }),
     ...(warnings && { warnings }),
@@ -408,7 +401,6 @@ function presentTransfer(view: StoreView, transfer: Transfer): VolumeTransfer {
   const { id, kind, names, from, to, phase, copiedBytes, totalBytes, failedTask, startedAtMs } = transfer
   const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
   const cause = transferReasonOf(transfer)
-  // Clients of release 0.6.0 recognise a failed task by its text.
   const reason = cause === undefined || cause.code === 'task-failed' ? transfer.reason : describeTransferReason(cause)
   const state = { phase, copiedBytes, totalBytes, reason, ...(failedTask && phase === 'starting' && { failedTask }) } as const
   return {

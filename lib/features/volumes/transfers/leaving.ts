@@ -19,7 +19,7 @@ export function leavingData(view: StoreView, from: Node, nowMs: number): readonl
   const canMove = ({ name, automatic }: VolumeBinding): boolean => {
     const names = groupOf(view, [name], from.id)
     if (absenceOf(from) !== undefined || followersOf(view, names).length === 0) return false
-    const targets = targetsFor(view, names, from.id).filter((node) => recordsSlotVolumes(view, node))
+    const targets = targetsFor(view, names, from.id).filter(recordsSlotVolumes)
     return targets.length > 0 && (automatic?.hold === 'database' || !stopBlockerOf(view, names, nowMs)?.isOverBudget)
   }
   // Applies to the "automatic" volumes, which skein creates for image VOLUMEs and anonymous mounts. One moves only if its

@@ -3,7 +3,6 @@
  * previous node. The leader adds them when it admits the task, and a deploy shows them as warnings.
  */
 
-import { supports } from '../../../model/capabilities.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { fateOf } from '../../../model/data/fates.js'
 import { dataOutcomeMessage, imageWarning, remountWarnings } from '../../../model/data/outcome-messages.js'
@@ -22,7 +21,7 @@ import { notableLocationsOf, wasEmpty } from '../fates.js'
 /** Once for each version of a service, and whenever a task has changed its node. */
 export function leftDataOps(view: StoreView, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
   const service = view.service(task.service)
-  if (service === undefined || isOneOff(service.spec) || !supports(view.cluster, 'events')) return []
+  if (service === undefined || isOneOff(service.spec)) return []
   const last = lastRunOf(view, task.service, task.slot)
   // A parked slot is a replica that was scaled away, and whose last node is remembered.
   const parkedOn = service.parked?.find(({ slot }) => slot === task.slot)?.nodeName

@@ -12,7 +12,6 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
-import { supports } from '../../../model/capabilities.js'
 import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isMidway } from '../../../model/data/restore.js'
@@ -201,8 +200,7 @@ async function warnOf(deps: PassDeps, id: string, texts: readonly string[], sign
   const view = deps.store.view()
   const omissions = [...new Set(texts)].slice(0, omissionsMax)
   const isKnown = omissions.join() === (view.transfer(id)?.omissions ?? []).join()
-  if (!isKnown && supports(view.cluster, 'transferOmissions'))
-    await submitAll(deps, [{ op: 'transfer.omit', id, omissions }], signal)
+  if (!isKnown) await submitAll(deps, [{ op: 'transfer.omit', id, omissions }], signal)
 }
 
 /**

@@ -5,7 +5,6 @@
 
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
-import { levelFor, supports } from '../../../model/capabilities.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { type DataCopy, isWithin, type TransferPart, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, isPath, sourceOf } from '../../../model/data/volume.js'
@@ -65,7 +64,7 @@ export async function restorePlan(
   const bindings = closureOf(view, copy.names, volumeOwnerOf(view, name)?.node ?? '')
   rejectBusy(view, [name])
   const candidates = await Promise.all(copy.sources.map((source, index) => examine(deps, bindings, source, index)))
-  const chosen = choose(view, candidates, request)
+  const chosen = choose(candidates, request)
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
   rejectBusy(view, names)
   const owner = liveOwnerOf(view, name)
@@ -129,7 +128,7 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
 }
 
 /** The named part and the lost parts, or with `all` every part. */
-function choose(view: StoreView, candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
+function choose(candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
   const named = candidates.find(({ names }) => names.includes(name))
   if (named === undefined)
     throw transferError(`the snapshot has no data of the ${describeData(name)}; choose another with --copy`)
@@ -138,11 +137,6 @@ function choose(view: StoreView, candidates: readonly Candidate[], { name, force
     throw transferError(
       `the ${describeData(name)} is inside ${named.source}, which is restored as a whole; name that, or add --all`,
     )
-  const spared = candidates.find((each) => !chosen.includes(each))
-  if (spared !== undefined && !supports(view.cluster, 'restoreSafeguards')) {
-    const message = `a restore of the ${describeData(name)} without the ${describeData(spared.names[0] ?? '')} needs feature level ${levelFor('restoreSafeguards')}`
-    throw transferError(`${message}; upgrade all managers, or restore both with --all`)
-  }
   const intact = force ? undefined : chosen.find(({ state }) => state === 'data')
   if (intact !== undefined) throw volumeExistsError(intact.source, intact.owner?.name ?? '', 'replace its data with --force')
   return chosen

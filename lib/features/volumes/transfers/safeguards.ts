@@ -7,16 +7,11 @@
 import { timerMaxMs } from '../../../base/clock.js'
 import { formatMemory } from '../../../base/text/size-text.js'
 import { type RestoreSpace, spaceForRestore } from '../../../control/orchestrator/volumes/restore-space.js'
-import { supports } from '../../../model/capabilities.js'
-import { isCopyPath } from '../../../model/data/files.js'
 import { noUndoWarning } from '../../../model/data/restore.js'
 import type { DataCopy, Transfer, TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
-import { nodeSupports } from '../../../model/level.js'
-import type { Node } from '../../../model/nodes/node.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
-import { rootName } from '../../../runtime/files/sent-archive.js'
 import { inspectTimeoutMs, type TransferDeps, transferError } from './begin.js'
 import { originOf, routeOf } from './locations.js'
 import { visibleLocations } from './seen-data.js'
@@ -31,7 +26,6 @@ export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, pre
   const places = originOf(plan)
   const inspections = await deps.engines.call(from.node, 'lookAtData', { places }, inspectTimeoutMs)
   if (inspections.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
-  if (isCopyPath(name) && deps.store.view().dataCopy(plan.spare ?? '')?.kind === 'upload') await rejectUnseenUpload(deps, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
   const [copy, target] = await Promise.all([surveyData(deps, from.node, plan, places), surveyData(deps, to.node, plan, bound)])
@@ -45,7 +39,6 @@ export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, pre
     throw transferError(
       `the ${describeData(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
-  if (!supports(deps.store.view().cluster, 'restoreSafeguards')) return plan
   const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
   const consequence = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
   const unstaged = `there is not enough disk space to fetch the snapshot before the tasks stop; if ${from.nodeName} is lost meanwhile, ${consequence}`
@@ -74,16 +67,6 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
   return `${to.nodeName} needs ${formatMemory(moreBytes)} more disk space for the new data; free some space there`
 }
 
-/** For a volume of uploaded project files, a client before 0.6.0 unpacks a plain archive outside the subfolder that tasks mount. */
-async function rejectUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
-  const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
-  const [inspection] = await engines.call(plan.from.node, 'lookAtData', { places }, inspectTimeoutMs)
-  if (inspection?.state === 'missing')
-    throw transferError(
-      `the tasks would see none of this archive in the ${describeData(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
-    )
-}
-
 /**
  * Verifies a snapshot's checksum by reading all of it, and describes any damage. Retired volumes and copies that expire have no
  * checksum.
@@ -95,19 +78,12 @@ export async function damageOf(
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   const node = nodeOfCopy(store.view(), copy)
-  if (copy.expiresAtMs !== undefined || copy.retired || !canCheck(node)) return undefined
+  if (copy.expiresAtMs !== undefined || copy.retired || node === undefined) return undefined
   const reason = await engines.call(node.id, 'checkCopy', { places }, timerMaxMs, signal)
   return reason === null ? undefined : `the snapshot ${copy.id} on ${node.name} fails its check: ${reason}`
 }
 
-function canCheck(node: Node | undefined): node is Node {
-  return node !== undefined && nodeSupports(node, 'restoreSafeguards')
-}
-
-/**
- * Measures the data and its disk. Undefined if the node runs an older version or does not finish in time; any problem then shows
- * during the copy.
- */
+/** Measures the data and its disk. Undefined if the node does not finish in time; any problem then shows during the copy. */
 export async function surveyData(
   deps: TransferDeps,
   id: string,
@@ -115,7 +91,7 @@ export async function surveyData(
   input: readonly DataPlace[],
   { withinMs = inspectTimeoutMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<DataSurvey | undefined> {
-  if (!canCheck(deps.store.view().node(id))) return undefined
+  if (deps.store.view().node(id) === undefined) return undefined
   const sendRequest = async (overdue: AbortSignal): Promise<DataSurvey> => {
     const { places } = await visibleLocations(deps, { node: id, names }, input, signal ?? overdue)
     return await deps.engines.call(id, 'surveyData', { places }, withinMs, signal ?? overdue)

@@ -67,7 +67,7 @@ export async function visibleLocations(
     const known = users.find(({ service }) => service === slot.service)?.declared
     const declared = known ?? (await declaredBy(deps, end, slot, spec, signal))
     if (declared === null)
-      return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
+      return { places, warnings: [`${spec.name}: the image's VOLUME is left out, because its node's driver does not report it`] }
     const current = view.service(slot.service)?.spec ?? {}
     const apart = ownVolumesOfTask(view, slot).flatMap(({ name, automatic }) =>
       end.names.includes(name) || !automatic ? pathOf(name) : [],
@@ -84,8 +84,8 @@ export async function visibleLocations(
 }
 
 /**
- * The VOLUME paths of the slot's image. Without the image, they are derived from the node's volumes. Null if the node cannot copy
- * them.
+ * The VOLUME paths of the slot's image. Without the image, they are derived from the node's volumes. Null if a custom driver does
+ * not report them.
  */
 async function declaredBy(
   { store, engines }: Deps,

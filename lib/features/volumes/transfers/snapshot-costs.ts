@@ -11,7 +11,6 @@ import type { Transfer } from '../../../model/data/transfer.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import { sizesByName } from '../../../protocol/store/resources/disk/queries.js'
 import { copiesOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { inspectTimeoutMs } from './begin.js'
@@ -30,8 +29,7 @@ export function isTooCostly(transfer: Transfer): boolean {
 }
 
 export async function recordPause({ store, engines }: Deps, { id, from }: Transfer, signal: AbortSignal): Promise<void> {
-  if (!recordsRestorePoints(store.view())) return
-  // Older nodes and other drivers do not measure pauses, and the snapshot is good without the metric.
+  // Other drivers do not measure pauses, and the snapshot is good without the metric.
   const pausedMs = await engines.call(from.node, 'readPause', { id }, requestTimeoutMs, signal).catch(() => 0)
   if (pausedMs > 0) await store.submit([{ op: 'transfer.paused', id, pausedMs }], { by: 'leader', signal })
 }
@@ -78,8 +76,8 @@ export function expectedBytes({ store }: Deps, { id, names, parts }: Transfer): 
 }
 
 /** Undefined unless the transfer is a scheduled snapshot. Also if the node does not respond, so that nothing is deleted on a guess. */
-async function surveyTarget({ store, engines }: Deps, transfer: Transfer, signal: AbortSignal) {
-  if (transfer.scheduledAtMs === undefined || !recordsRestorePoints(store.view())) return undefined
+async function surveyTarget({ engines }: Deps, transfer: Transfer, signal: AbortSignal) {
+  if (transfer.scheduledAtMs === undefined) return undefined
   const places = routeOf(transfer).received
   const survey = await engines.call(transfer.to.node, 'surveyData', { places }, inspectTimeoutMs, signal).catch(() => undefined)
   if (survey === undefined) return undefined

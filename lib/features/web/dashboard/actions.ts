@@ -8,6 +8,7 @@ import * as v from 'valibot'
 import { SkeinError } from '../../../base/errors.js'
 import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { planDrain, planServiceRollback, rejectStale } from './plans.js'
 import type { DashboardAction } from './protocol.js'
 
 /** The longest queue name and job id fit, even if JSON escapes every character. */
@@ -15,9 +16,9 @@ const bodyBytesMax = 1_536
 const target = v.string()
 const schema = v.variant('verb', [
   v.strictObject({ verb: v.literal('scale'), target, replicas: v.number() }),
-  v.strictObject({ verb: v.literal('rollback'), target, to: v.exactOptional(v.number()) }),
-  v.strictObject({ verb: v.literal('rollbackStack'), target, to: v.number() }),
-  v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'drain', 'activate', 'retryAll']), target }),
+  v.strictObject({ verb: v.picklist(['rollback', 'rollbackStack']), target, to: v.number(), version: v.number() }),
+  v.strictObject({ verb: v.literal('drain'), target, version: v.number() }),
+  v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'activate', 'retryAll']), target }),
   v.strictObject({ verb: v.picklist(['stop', 'start', 'stopStack', 'startStack']), target }),
   v.strictObject({ verb: v.picklist(['retryJob', 'promoteJob', 'cancelJob']), target, id: v.string() }),
 ])
@@ -37,17 +38,18 @@ export async function readAction(request: IncomingMessage): Promise<DashboardAct
   const fits = Number(request.headers['content-length']) <= bodyBytesMax
   const body = fits ? await json(request).catch(() => undefined) : undefined
   if (v.is(schema, body)) return body
-  const message = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known "verb" and a target`
+  const message = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known "verb", a target, and the version of its plan if it has one`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'action' })
 }
 
 /** @param cluster May read all namespaces at once. A change must name one. */
 export async function executeAction(cluster: Cluster, action: DashboardAction): Promise<unknown> {
   const { verb, target } = action
+  if (verb === 'drain') rejectStale(await planDrain(cluster, target, {}), action.version)
   if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
   if (verb === 'rollbackStack') {
     const { stacks, name } = scopeOf(cluster, target)
-    return await stacks.rollback(name, { to: action.to, wait: false })
+    return await stacks.rollback(name, { to: action.to, ifVersion: action.version, wait: false })
   }
   if (verb === 'stopStack' || verb === 'startStack') {
     const { stacks, name } = scopeOf(cluster, target)
@@ -61,7 +63,10 @@ export async function executeAction(cluster: Cluster, action: DashboardAction): 
   const service = await cluster.services.get(target)
   const { services } = cluster.namespace(namespaceOf(service))
   if (verb === 'scale') return await services.scale(service.id, action.replicas)
-  if (verb === 'rollback') return await services.rollback(service.id, action.to === undefined ? {} : { to: action.to })
+  if (verb === 'rollback') {
+    rejectStale(await planServiceRollback(cluster, target, action.to, {}), action.version)
+    return await services.rollback(service.id, { to: action.to })
+  }
   return await services[methods[verb]](service.id)
 }
 

@@ -44,14 +44,11 @@ export function versionRow(version: ServiceVersion): VersionRow {
     tone: state === 'current' ? 'busy' : (tones[state] ?? 'off'),
     replacedAtMs: version.replacedAt?.getTime(),
     changes: changes?.map(changeText),
-    changesOnRollback: changesOnRollback && [
-      ...warningsOnRollback.map((text) => `warning: ${text}`),
-      ...changesOnRollback.map(changeText),
-    ],
+    isRestorable: changesOnRollback?.length !== 0 || warningsOnRollback.length > 0,
   }
 }
 
-function changeText({ path, type, from, to }: FieldChange): string {
+export function changeText({ path, type, from, to }: FieldChange): string {
   const isPrivate = /^task\.payload\b/.test(path) || isPrivateLabel(path.replace(/^.*?labels\./, ''))
   const values = [from, to]
     .filter((value) => value !== undefined)

@@ -5,13 +5,12 @@
  */
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../base/clock.js'
-import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
+import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { DashboardRows, EventRow, ProblemRow } from './protocol.js'
 import { QueueMeter } from './queue-rows.js'
-import { olderClusterCodes } from './reads.js'
-import { eventRow, incompleteListRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
+import { eventRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { DashboardTables } from './tables.js'
 
 /** `queues` is for keys that may see only queues. Nothing else is requested, because each rejection would enter the audit trail. */
@@ -102,12 +101,7 @@ export class DashboardFeed {
   }
 
   async #problems(): Promise<readonly ProblemRow[]> {
-    try {
-      return problemRows(await this.#cluster.problems({ signal: this.#stopping.signal, deadlineMs: 5_000 }))
-    } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-      return [incompleteListRow(0, 'The managers run a release that cannot list problems')]
-    }
+    return problemRows(await this.#cluster.problems({ signal: this.#stopping.signal, deadlineMs: 5_000 }))
   }
 
   /** Metrics that cannot be read are absent. The other tables show why. */
@@ -120,10 +114,7 @@ export class DashboardFeed {
 
   async #readQueues(): Promise<void> {
     const { signal } = this.#stopping
-    const list = await this.#cluster.queues.list({ signal }).catch((error: unknown) => {
-      if (!isOneOf(error, olderClusterCodes)) throw error
-      return { items: [], stale: false }
-    })
+    const list = await this.#cluster.queues.list({ signal })
     this.#publish('queues', this.#meter.rowsOf(list, this.#clock.now()))
     await pause(this.#clock, list.items.length * pausePerRowMs, signal)
   }

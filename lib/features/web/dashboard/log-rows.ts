@@ -74,14 +74,7 @@ async function pageOf(sources: readonly Source[], grep: string, count: number, s
 async function readLinePage(source: Source, grep: string, count: number, sign: 1 | -1) {
   const number = sign === 1 ? { head: count } : { tail: count }
   // Passing `grep`, even if empty, makes the limit apply across all tasks instead of to each.
-  const response = await collect(source({ grep, ...number })).catch((error: unknown) => {
-    if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
-  })
-  if (response === undefined) {
-    const { lines, notices } = await collect(source(number))
-    const text = `below feature level 5, only the newest ${count} lines of each task can be read`
-    return { lines, notices: [...notices, { text }], nextMs: undefined }
-  }
+  const response = await collect(source({ grep, ...number }))
   // The next page has what the size limit has cut off.
   const notices = response.notices.filter(({ notice, node }) => notice !== 'cut' || node !== '')
   const edge = response.lines.at(sign === 1 ? -1 : 0)

@@ -269,7 +269,8 @@ export interface VersionRow {
   readonly replacedAtMs: number | undefined
   /** The differences from the version before. Absent for the oldest version. */
   readonly changes: readonly string[] | undefined
-  readonly changesOnRollback: readonly string[] | undefined
+  /** False if a rollback to it would change nothing. */
+  readonly isRestorable: boolean
 }
 
 export interface RunRow {
@@ -295,6 +296,12 @@ export interface PlanLine {
   readonly text: string
 }
 
+export interface Plan {
+  /** The action is refused unless it carries the version of the present plan. */
+  readonly version: number
+  readonly lines: readonly PlanLine[]
+}
+
 export type UsageDataPoint = DashboardMetrics & { readonly atMs: number }
 
 /** The responses to `GET /api/NAME/REF`. */
@@ -314,8 +321,9 @@ export interface ReadResponses {
     readonly after: string | undefined
     readonly next: string | undefined
   }
-  readonly stackRollback: readonly PlanLine[]
-  readonly drain: readonly PlanLine[]
+  readonly rollback: Plan
+  readonly stackRollback: Plan
+  readonly drain: Plan
   /** The last hour's metrics. Empty if the cluster does not record them, or the session may not see them. */
   readonly history: readonly UsageDataPoint[]
   readonly taskUsage: readonly DashboardUsageRow[]
@@ -338,15 +346,20 @@ export interface VolumeRow {
 
 export type ServiceActionName = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume' | 'stop' | 'start'
 
-export type DashboardAction =
+/** An action whose plan is shown first. */
+export type PlannedAction =
+  | { readonly verb: 'rollback' | 'rollbackStack'; readonly target: string; readonly to: number }
+  | { readonly verb: 'drain'; readonly target: string }
+
+export type DirectAction =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
-  | { readonly verb: 'rollback'; readonly target: string; readonly to?: number }
-  | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }
   | { readonly verb: 'retryJob' | 'promoteJob' | 'cancelJob'; readonly target: string; readonly id: string }
   | {
-      readonly verb: Exclude<ServiceActionName, 'scale'> | 'drain' | 'activate' | 'retryAll' | 'stopStack' | 'startStack'
+      readonly verb: Exclude<ServiceActionName, 'scale'> | 'activate' | 'retryAll' | 'stopStack' | 'startStack'
       readonly target: string
     }
+
+export type DashboardAction = DirectAction | (PlannedAction & Pick<Plan, 'version'>)
 
 /** The last message of a terminal. */
 export type TerminalEnd = { readonly exitCode: number } | { readonly why: string }

@@ -4,16 +4,14 @@
  */
 
 import { unescape as unescaped } from 'node:querystring'
-import { isOneOf } from '../../../base/errors.js'
-import { changedFields } from '../../../model/spec/changed-fields.js'
+import { isSkeinError } from '../../../base/errors.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
-import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
-import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { scopeOf } from './actions.js'
-import { drainLines, releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
+import { releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
+import { planDrain, planServiceRollback, planStackRollback } from './plans.js'
 import type { JobState, ReadResponses } from './protocol.js'
 import { jobDetails, jobRow, scheduleRow } from './queue-rows.js'
 import { usageRow } from './rows.js'
@@ -27,19 +25,13 @@ interface Request {
   readonly httpPorts: HttpPorts | undefined
 }
 
-/** The errors with which an older manager, or a cluster below feature level 5, rejects a call that it does not support. */
-export const olderClusterCodes = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
-
 const jobsPerPage = 20
 
 const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => Promise<ReadResponses[Name]> } = {
   async service(request) {
     const { cluster, ref, signal } = request
     const service = await cluster.services.get(ref, { signal })
-    const versions = cluster.services.versions(service.id, { signal, changes: true }).catch((error: unknown) => {
-      if (!isOneOf(error, olderClusterCodes)) throw error
-      return cluster.services.versions(service.id, { signal })
-    })
+    const versions = cluster.services.versions(service.id, { signal, changes: true })
     const [urls, retained] = await Promise.all([urlsOf(request, service), versions])
     return { urls, versions: retained.map(versionRow), runs: service.job?.runs?.map(runRow) ?? [], spec: specRows(service.spec) }
   },
@@ -50,7 +42,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
     const urls: string[] = []
     for (const service of items) urls.push(...(await urlsOf(request, service)))
     const history = await stacks.history(name, { signal }).catch((error: unknown) => {
-      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_NOT_FOUND'])) throw error
+      if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
     })
     return { urls, releases: history?.items.map(releaseRow) ?? [] }
   },
@@ -71,28 +63,12 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
     const { items, next } = await queues.schedules(name, { after, limit: jobsPerPage, signal })
     return { rows: items.map(scheduleRow), after, next }
   },
+  rollback: ({ cluster, ref, query, signal }) => planServiceRollback(cluster, ref, Number(query.get('to')), { signal }),
   async stackRollback({ cluster, ref, query, signal }) {
-    const { stacks, name } = scopeOf(cluster, ref)
-    const { create, update, remove } = await stacks.planRollback(name, { to: Number(query.get('to')), signal })
-    return [
-      ...update.flatMap(({ current, spec }) => guardWarnings(current.spec, spec)).map((text) => ({ tone: 'bad', text }) as const),
-      ...remove.map(({ name }) => ({ tone: 'bad', text: `${name} is removed` }) as const),
-      ...update.map(({ current, spec }) => {
-        const paths = changedFields(current.spec, spec).map(({ path }) => path)
-        return { tone: 'busy', text: `${spec.name} is updated: ${paths.join(', ')}` } as const
-      }),
-      ...create.map(({ name }) => ({ tone: 'busy', text: `${name} is created` }) as const),
-    ]
+    const scope = scopeOf(cluster, ref)
+    return await planStackRollback(scope, scope.name, Number(query.get('to')), { signal })
   },
-  async drain({ cluster, ref, signal }) {
-    try {
-      const plans = await cluster.nodes.planDrain(ref, { signal })
-      return drainLines(plans.map((plan) => ({ ...plan, name: qualifiedName(plan, plan.name) })))
-    } catch (error) {
-      if (!isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD'])) throw error
-      return [{ tone: 'warn', text: 'The managers run a release that cannot plan a drain.' }]
-    }
-  },
+  drain: ({ cluster, ref, signal }) => planDrain(cluster, ref, { signal }),
   async history({ cluster, ref, query, signal }) {
     const of = query.get('of')
     const { usage, name } = of === 'stack' ? scopeOf(cluster, ref) : { usage: cluster.usage, name: ref }
@@ -101,7 +77,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       return points.map(({ at, ...metrics }) => ({ atMs: at.getTime(), ...metrics }))
     } catch (error) {
       // A key for one namespace may not see a node's history.
-      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
       return []
     }
   },
@@ -110,7 +86,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       const { items } = await cluster.volumes.list({ signal })
       return items.toSorted((a, b) => (b.sizeBytes ?? 0) - (a.sizeBytes ?? 0)).map(volumeRow)
     } catch (error) {
-      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
       return []
     }
   },
@@ -119,19 +95,13 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       const { schedule, lastGood } = await cluster.backups.status({ signal })
       return { ...(schedule && { state: schedule.state }), ...(lastGood && { goodAtMs: lastGood.startedAt.getTime() }) }
     } catch (error) {
-      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
       return {}
     }
   },
   async taskUsage({ cluster, ref, query, signal }) {
-    try {
-      return (await cluster.usage.tasks({ [query.get('of') === 'node' ? 'node' : 'service']: ref }, { signal })).items.map(
-        usageRow,
-      )
-    } catch (error) {
-      if (!isOneOf(error, olderClusterCodes)) throw error
-      return []
-    }
+    const { items } = await cluster.usage.tasks({ [query.get('of') === 'node' ? 'node' : 'service']: ref }, { signal })
+    return items.map(usageRow)
   },
 }
 

@@ -257,7 +257,7 @@ export function problemRows({ items, omitted, unchecked = [], limitedTo }: Probl
 }
 
 /** An entry that says why the list of problems is incomplete. */
-export function incompleteListRow(rank: number, title: string): ProblemRow {
+function incompleteListRow(rank: number, title: string): ProblemRow {
   return { id: 'remark', rank, tone: 'warn', title, detail: '', remedy: '', about: [] }
 }
 

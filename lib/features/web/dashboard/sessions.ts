@@ -126,7 +126,7 @@ export class DashboardSessions {
     return this.#keys.stop()
   }
 
-  /** The server itself may run with an access key. A manager that cannot respond is older than access keys, or out of reach. */
+  /** The server itself may run with an access key. Undefined if it does not, or no manager responds. */
   #ownKey(): Promise<AccessKey | undefined> {
     return this.#deps.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
   }

@@ -21,7 +21,7 @@ interface Incomplete {
   readonly pieces: Buffer[]
 }
 
-/** Leaves room for the other fields of a part. Parts stay small, so that servers of earlier releases receive them. */
+/** Leaves room for the other fields of a part. */
 export const partBytes = smallMessageBytesMax - 256
 /** The limit for all incomplete messages together, about 32 messages of 1 MiB. Beyond it, the oldest are dropped. */
 export const partialBytesMax = 32 * 1024 * 1024

@@ -47,13 +47,15 @@ async function create(
   flags: { readonly role: KeyRole; readonly expires?: number },
 ): Promise<ExitCode> {
   const { access } = await session.cluster()
-  const made = await access.create({ name, role: flags.role, expiresInMs: flags.expires }, session.call)
+  const warnings: string[] = []
+  const options = { ...session.call, onWarning: (text: string) => void warnings.push(text) }
+  const made = await access.create({ name, role: flags.role, expiresInMs: flags.expires }, options)
   const where = made.reach === 'cluster' ? 'the whole cluster' : `namespace ${namespaceOf(made)}`
   const until = made.expiresAt === undefined ? 'until it is revoked' : `until ${minuteOf(made.expiresAt)}`
   session.output.print(
     `access key ${name} may ${rights[made.role]} in ${where}, ${until}. Save it now: it will not be shown again`,
   )
-  if (made.warning !== undefined) session.output.print({ sign: '○', tone: 'waiting', text: made.warning })
+  for (const text of warnings) session.output.print({ sign: '○', tone: 'waiting', text })
   const hint = privateAddressHint(made.key)
   if (hint !== undefined) session.output.print(hint)
   // The arguments are the output for JSON, for the default format, and for `--quiet`.
@@ -63,8 +65,7 @@ async function create(
 
 async function list(session: CliSession): Promise<ExitCode> {
   const { access } = await session.cluster()
-  // An older manager cannot name the caller's key.
-  const [keys, own] = await Promise.all([access.list(session.call), access.self(session.call).catch(() => undefined)])
+  const [keys, own] = await Promise.all([access.list(session.call), access.self(session.call)])
   const hasExpired = ({ expiresAt }: AccessKey): boolean =>
     expiresAt !== undefined && expiresAt.getTime() <= session.deps.clock.wallMs()
   const columns: readonly Column<AccessKey>[] = [

@@ -3,8 +3,7 @@
  * join string for a new node.
  */
 import { Argument, type Command } from 'commander'
-import { isSkeinError, messageOf } from '../../../base/errors.js'
-import { supports } from '../../../model/capabilities.js'
+import { messageOf } from '../../../base/errors.js'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { ProblemList } from '../../../protocol/contract/insight/problems.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -30,11 +29,10 @@ async function status(session: CliSession): Promise<ExitCode> {
   const response = await (await session.cluster()).clusterStatus(session.call)
   if (response.stale) session.output.printStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
-  // `level` is the cluster's feature level. Details that need a higher one are not requested.
   const [services, list, backups] = await Promise.all([
-    isForPeople && !response.stale && supports(response, 'serviceSummaries') ? serviceLines(session) : [],
+    isForPeople && !response.stale ? serviceLines(session) : [],
     isForPeople || session.output.options.format !== 'table' ? problemsOf(session, response) : 'not asked',
-    supports(response, 'offSiteBackups') ? backupsOf(session) : undefined,
+    backupsOf(session),
   ])
   const isKnown = typeof list !== 'string'
   const lines = isKnown ? problemLines(list, session.deps.clock.wallMs()) : [`problems not known: ${list}`]
@@ -60,7 +58,7 @@ async function problemsOf(session: CliSession, { quorum }: Status): Promise<Prob
   try {
     return await (await session.cluster()).problems({ signal: session.signal, deadlineMs })
   } catch (error) {
-    return isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? 'the peer runs an older release' : messageOf(error)
+    return messageOf(error)
   }
 }
 
@@ -94,6 +92,7 @@ function statusText(status: Status): readonly string[] {
     ['asked', `${status.name} (${status.node}), ${status.role}${status.leading ? ', leads' : ''}`],
     ['leader', `${leader}, term ${status.term}`],
     ['quorum', `${sign} ${quorum.reachable} of ${quorum.voters} managers reachable, may lose ${quorum.mayLose}${note}`],
+    ...(status.oneDisk ? [['writes', '○ on one disk only: a second running manager would store them too'] as const] : []),
     ['level', `${status.level ?? 1}`],
     ['log', `committed ${status.commitIndex}, applied ${status.appliedIndex}`],
   ] as const

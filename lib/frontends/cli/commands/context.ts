@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import { decodeText } from '../../../base/text/decode-text.js'
+import { textOfStdin } from '../../../base/text/decode-text.js'
 import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
 import { parseJoinString } from '../../../protocol/security/join-token.js'
 import { formatOption, type WithSession } from '../command.js'
@@ -85,7 +85,7 @@ async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promis
 
 async function keyOfStdin({ deps, output }: CliSession): Promise<string> {
   if (deps.isTyped) output.print('paste the access key or join string, and press Enter')
-  return decodeText(await deps.readStdin({ line: true })).text
+  return textOfStdin(await deps.readStdin({ line: true }), 'key')
 }
 
 async function use(

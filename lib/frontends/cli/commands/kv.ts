@@ -1,4 +1,5 @@
 /** `skein kv`: reads, writes and watches the cluster's replicated key-value store. */
+import { isUtf8 } from 'node:buffer'
 import { type Command, InvalidArgumentError } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { addSharedOptions, type WithSession } from '../command.js'
@@ -42,12 +43,12 @@ interface Entry {
   readonly version: number
 }
 
-/** The number of leading bytes that decide whether a value is text. */
-const probeBytes = 4 * 1024
+/** At least this much of a value is decoded. */
+const shownBytesMin = 4 * 1024
 
 /** @param width Terminal width. Only the part of a value that could be shown is decoded. */
 function columnsFor(width: number | undefined): readonly Column<Entry>[] {
-  const bytesMax = width === undefined ? undefined : Math.max(probeBytes, 16 * width)
+  const bytesMax = width === undefined ? undefined : Math.max(shownBytesMin, 16 * width)
   return [
     { head: 'KEY', text: ({ key }) => key },
     { head: 'VERSION', text: ({ version }) => String(version) },
@@ -57,21 +58,9 @@ function columnsFor(width: number | undefined): readonly Column<Entry>[] {
 }
 
 function valueText(value: Uint8Array, bytesMax: number | undefined): string {
-  if (!isText(value.subarray(0, probeBytes))) return '(binary)'
+  if (value.includes(0) || !isUtf8(value)) return '(binary)'
   if (bytesMax === undefined || value.length <= bytesMax) return new TextDecoder().decode(value)
   return `${new TextDecoder().decode(value.subarray(0, bytesMax), { stream: true })}…`
-}
-
-/** Whether the bytes are UTF-8 without a zero byte. A character cut off at the end is allowed. */
-function isText(beginning: Uint8Array): boolean {
-  if (beginning.includes(0)) return false
-  try {
-    new TextDecoder('utf-8', { fatal: true }).decode(beginning, { stream: true })
-    return true
-  } catch {
-    // Not UTF-8: the only other outcome of a fatal decoder.
-    return false
-  }
 }
 
 function versionOrAbsent(text: string): number | 'absent' {

@@ -151,9 +151,8 @@ async function create(session: CliSession, name: string, flags: Flags): Promise<
     ...amountsOf(flags),
     ...(typeof flags.adopt === 'string' && { adopt: flags.adopt }),
   }
-  const made = await (await session.cluster()).namespaces.create(spec, session.call)
+  const made = await (await session.cluster()).namespaces.create(spec, { ...session.call, onWarning: session.output.warn })
   session.output.value(made, `created namespace ${name}`, name)
-  if (made.warning !== undefined) session.output.warn(made.warning)
   for (const { id, volumes, nodeNames } of made.earlier ?? [])
     session.output.print([
       `warning: an earlier namespace ${name} has left the volumes ${listOf(volumes)} on ${listOf(nodeNames)}; this one starts without them`,

@@ -18,6 +18,10 @@ export function addSecurityCommands(program: Command, withSession: WithSession):
     token.command('rotate').description('revoke a join token and print the new join string').addArgument(role),
   ).action(withSession(rotateToken))
   const newOne = token.command('new').description('generate a bootstrap token for skein up --expect; does not need a cluster')
+  newOne.option(
+    '--no-expiry',
+    'let the token create a cluster at any time, instead of only in its first day; for test environments',
+  )
   newOne.addOption(formatOption()).action(withSession(newToken))
   const ca = program.command('ca').description("manage the cluster's certificate authority (CA)")
   addSharedOptions(
@@ -43,9 +47,9 @@ function addDirCommand(program: Command, name: string, description: string): Com
     .addOption(formatOption())
 }
 
-async function newToken(session: CliSession): Promise<ExitCode> {
+async function newToken(session: CliSession, { expiry }: { readonly expiry: boolean }): Promise<ExitCode> {
   const { makeFoundingToken } = await import('../../../protocol/security/join-token.js')
-  const token = makeFoundingToken()
+  const token = expiry ? makeFoundingToken() : makeFoundingToken(crypto.getRandomValues(new Uint8Array(32)))
   session.output.value({ token }, token, token)
   return exitCodes.done
 }

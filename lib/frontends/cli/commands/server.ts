@@ -3,8 +3,10 @@
  * `frontends/servers`. The commands that use SSH act on a context: a cluster's credential and SSH targets, saved under a name on
  * the user's machine.
  */
+
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
+import { textOfStdin } from '../../../base/text/decode-text.js'
 import { invalidOption } from '../../../model/options.js'
 import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
 import { repeatedFlags, sharedFlags } from '../../servers/shared-flags.js'
@@ -220,7 +222,7 @@ async function confirm(
   if (flags.plan || flags.yes || isEmpty) return !flags.plan
   if (!deps.isTyped) throw invalidOption('yes', 'there is no terminal to ask on; add --yes; nothing was changed', undefined)
   deps.stderr.write('Continue? [y/N] ')
-  return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())
+  return /^y(?:es)?$/i.test(textOfStdin(await deps.readStdin({ line: true }), 'yes').trim())
 }
 
 /** Prints the outcome. The context is left out because it contains the cluster's credential. */
@@ -304,7 +306,7 @@ async function install(session: CliSession, flags: InstallFlags & { readonly joi
   const { deps, output, signal } = session
   const change = await (await importInstaller()).installServer({
     ...installOptions(session, flags),
-    join: flags.joinStdin ? new TextDecoder().decode(await deps.readStdin({ line: true })).trim() : deps.env.SKEIN_JOIN,
+    join: flags.joinStdin ? textOfStdin(await deps.readStdin({ line: true }), 'join').trim() : deps.env.SKEIN_JOIN,
     signal,
     confirm: (plan) => confirm(session, plan, { ...flags, yes: true }),
     onProgress: (text) => output.print(text),

@@ -11,6 +11,7 @@ import type { Logger } from '../../../base/logger.js'
 import { debugLogger, logLine } from '../../../base/loggers.js'
 import { pathArgument } from '../../../base/text/command-text.js'
 import { escapeControls } from '../../../base/text/escape-controls.js'
+import type { VotingRule } from '../../../model/nodes/voting.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
 import { rootRejectionReason } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
@@ -39,7 +40,7 @@ interface UpOptions extends EngineFlags, KubernetesFlags, RestoreFlags {
   readonly label?: Readonly<Record<string, string>>
   readonly genericResource?: Readonly<Record<string, string>>
   readonly availability?: 'active' | 'pause' | 'drain'
-  readonly managers?: number
+  readonly managers?: VotingRule
   readonly datagrams: boolean
   readonly publishAddress?: string
   readonly httpPort?: number
@@ -98,7 +99,9 @@ export function addUpCommand(program: Command, deps: CliDeps, finish: (code: num
         'drain',
       ]),
     )
-    .option('--managers <number>', 'number of voting managers; the others are standbys (default: all vote)', count)
+    .option('--managers <votes>', 'how many managers vote: a number, all or auto (default: all)', (text) =>
+      text === 'all' || text === 'auto' ? text : count(text),
+    )
     .option('--publish-address <ip>', 'address to bind published ports to (default: all addresses)')
     .option('--http-port <port>', 'port for HTTP routes; 0 disables it (default 80)', count)
     .option('--https-port <port>', 'port for HTTPS routes; 0 disables it (default 443)', count)
@@ -239,7 +242,8 @@ function peerOptions(deps: CliDeps, options: UpOptions, dir: string, signal: Abo
     ...(options.genericResource && { genericResources: genericOf(options.genericResource) }),
     ...(options.availability === undefined ? {} : { availability: options.availability }),
     ...(options.expect === undefined ? {} : { expect: options.expect }),
-    ...(options.managers === undefined ? {} : { managers: options.managers }),
+    // Servers stay on their hosts, so a stopped one keeps its vote.
+    managers: options.managers ?? 'all',
     ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
     ...(options.httpPort !== undefined && { httpPort: options.httpPort }),
     ...(options.httpsPort !== undefined && { httpsPort: options.httpsPort }),

@@ -1,7 +1,7 @@
 /** `skein webhook …`: manages the URL that the cluster notifies when a problem (a built-in alert) opens or resolves. */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import { decodeText } from '../../../base/text/decode-text.js'
+import { textOfStdin } from '../../../base/text/decode-text.js'
 import type { Webhook } from '../../../protocol/contract/insight/problems.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -22,7 +22,7 @@ async function set(session: CliSession, input: string, flags: { readonly secretS
   const { deps } = session
   deps.setTitle('skein webhook set')
   const isRead = (input === '-' || flags.secretStdin) && !deps.isTyped
-  const lines = isRead ? decodeText(await deps.readStdin()).text.split(/\r?\n/) : []
+  const lines = isRead ? textOfStdin(await deps.readStdin(), input === '-' ? 'url' : 'secret').split(/\r?\n/) : []
   const nextLine = (option: string): string => {
     const line = lines.shift()
     if (line) return line

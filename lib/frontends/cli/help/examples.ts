@@ -192,6 +192,7 @@ skein task inspect web.1
 skein task logs web.1 --tail 50
 skein task stats web.1
 skein token new
+skein token new --no-expiry
 skein token rotate worker
 skein top services
 skein unlock --dir .skein < passphrase.txt
@@ -207,9 +208,6 @@ skein volume snapshot ls shop_db
 skein volume snapshot rm SNAPSHOT_ID
 skein volume snapshot pin SNAPSHOT_ID
 skein volume snapshot unpin SNAPSHOT_ID
-skein volume copy shop_db --to h2
-skein volume copies shop_db
-skein volume discard SNAPSHOT_ID
 skein volume restore shop_db --from s3://backups/shop
 skein volume export shop_db db.tar
 skein volume import shop_db db.tar

@@ -1,4 +1,5 @@
 /** Text formatting for the CLI: tables, colours, display widths, durations and sizes. */
+import { eastAsianWidth } from 'get-east-asian-width'
 import pc from 'picocolors'
 import { escapeControls } from '../../../base/text/escape-controls.js'
 import { sumBy } from '../../../base/values/sum.js'
@@ -129,23 +130,9 @@ export function widthOf(text: string): number {
   for (const character of text) {
     const point = character.codePointAt(0) as number
     // No marks and nothing wide before U+0300, which is nearly all text.
-    width += point < 0x300 ? 1 : /\p{Mn}|\u200d|\ufe0f/u.test(character) ? 0 : isWide(point) ? 2 : 1
+    width += point < 0x300 ? 1 : /\p{Mn}|\u200d|\ufe0f/u.test(character) ? 0 : eastAsianWidth(point)
   }
   return width
-}
-
-/** East Asian wide and emoji blocks (Unicode TR 11), as far as names are likely to use them. */
-function isWide(point: number): boolean {
-  return (
-    (point >= 0x1100 && point <= 0x115f) ||
-    (point >= 0x2e80 && point <= 0xa4cf) ||
-    (point >= 0xac00 && point <= 0xd7a3) ||
-    (point >= 0xf900 && point <= 0xfaff) ||
-    (point >= 0xfe30 && point <= 0xfe6f) ||
-    (point >= 0xff00 && point <= 0xff60) ||
-    (point >= 0x1f300 && point <= 0x1faff) ||
-    (point >= 0x20000 && point <= 0x3fffd)
-  )
 }
 
 /** `4s`, `3m`, `2h`, `5d`: how long ago, in its largest unit. */

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
 import { homeIn } from '../../../base/paths.js'
-import { decodeText } from '../../../base/text/decode-text.js'
+import { textOfFile } from '../../../base/text/decode-text.js'
 import { clientPath, hostPath, parseVolume, propagations } from '../../../features/stacks/compose/values/mount-text.js'
 import { expectedRate, parseRate } from '../../../features/stacks/compose/values/rate.js'
 import { seccompFileOf, seccompOptionOf } from '../../../features/stacks/compose/values/seccomp.js'
@@ -182,7 +182,7 @@ export function securityOptionIn(text: string, { cwd }: FlagContext): string {
   const file = seccompFileOf(text)
   if (file === undefined) return text
   const path = resolve(cwd, file)
-  const option = existsSync(path) ? seccompOptionOf(decodeText(readFileSync(path)).text) : undefined
+  const option = existsSync(path) ? seccompOptionOf(textOfFile(readFileSync(path), path, 'security-opt')) : undefined
   if (option === undefined) throw new InvalidArgumentError(`Expected a seccomp profile in JSON at ${path}.`)
   return option
 }

@@ -122,7 +122,7 @@ export const jobSettings: readonly SpecSetting[] = [
     },
   ),
   toggle('schedule-suspended', 'mode.schedule.suspended', 'suspend scheduled runs'),
-  toggle('job-skip-on-rollback', 'mode.skipOnRollback', 'do not run the job again in a stack rollback'),
+  toggle('job-skip-on-rollback', 'mode.skipOnRollback', 'do not run a finished job again in a stack rollback (the default)'),
   value('job-deadline <duration>', 'mode.deadlineMs', 'maximum duration of a job run before it is stopped and fails', {
     ...asDuration,
     none: ['0', '0s'],

@@ -4,7 +4,7 @@
  */
 import type { Reader } from '../decode.js'
 
-/** Adds no note if there is nothing to keep, so that plain objects also work in clusters below feature level 5. */
+/** Adds no note if there is nothing to keep. */
 export function noteFor(sent: object): { readonly note?: string } {
   const note = JSON.stringify(sent)
   return note === '{}' ? {} : { note }

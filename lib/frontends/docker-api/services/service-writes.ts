@@ -14,7 +14,7 @@ import { haveSameTemplate } from '../../../model/spec/spec-settings.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { hasRollouts } from '../../../model/tasks/rollout-policy.js'
 import type { ResolvedPort } from '../../../model/traffic/port.js'
-import { guardWarnings } from '../../../model/traffic/route-guards.js'
+import { guardWarnings, keepingGuards } from '../../../model/traffic/route-guards.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { string, struct } from '../decode.js'
@@ -109,7 +109,10 @@ export async function rollBackService(deps: DockerApiDeps, request: ApiRequest):
   const to = versions.find(({ changesOnRollback = [] }) => changesOnRollback.length > 0)?.specVersion
   const now =
     to === undefined
-      ? await services.replace(id, previous, was.version, { ...request.call, acceptMissingImage: true })
+      ? await services.replace(id, keepingGuards(spec.routes, previous, previous), was.version, {
+          ...request.call,
+          acceptMissingImage: true,
+        })
       : await services.rollback(id, { ...request.call, to })
   const paths = changedFields(spec, now.spec).flatMap(({ path }) => (path === 'note' ? [] : path))
   return [

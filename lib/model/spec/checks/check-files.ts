@@ -37,5 +37,9 @@ export function checkFiles(task: TaskTemplate): void {
 export function rejectUnsent(task: TaskTemplate): void {
   const path = unsentPathOf(task)
   if (path !== undefined)
-    throw invalidSpecError(path, 'names files that have not been sent; use a client of release 0.5.0', undefined)
+    throw invalidSpecError(
+      path,
+      'names files that have not been sent; write the spec with services.create or services.update, which upload them',
+      undefined,
+    )
 }

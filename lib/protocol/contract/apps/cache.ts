@@ -51,7 +51,6 @@ export interface Caches {
   status(o?: Call): Promise<CacheStatus>
   /**
    * Changes the size limit. A lower limit evicts entries.
-   * @since 0.8.0
    * @throws ERR_SKEIN_FORBIDDEN unless the caller is the cluster's admin, ERR_SKEIN_INVALID_OPTION
    * @example
    * await cluster.caches.configure({ cacheBytes: 256 * 1024 ** 2 })
@@ -91,7 +90,6 @@ export const cacheMethods = {
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 8,
     isBrief: true,
     isSentOnce: true,
   }),
@@ -100,7 +98,6 @@ export const cacheMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'any',
-    level: 8,
   }),
   'caches.configure': defineMethod({
     params: v.strictObject({
@@ -114,6 +111,5 @@ export const cacheMethods = {
     target: [],
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 8,
   }),
 }

@@ -6,7 +6,6 @@
 import * as v from 'valibot'
 import { isScheduleId, scheduleIdMessage } from '../../../model/apps/job-schedule.js'
 import { isInRange, isName, isNewJob, type NewJob, queueNameMessage, rangeMessage } from '../../../model/apps/queue.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { defineMethod, returns } from '../define.js'
 import { count } from '../schemas.js'
 
@@ -66,7 +65,7 @@ const id = v.custom<string>(isScheduleId, scheduleIdMessage)
 const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
 
 /** Any peer or client may call these, but an access key needs at least the role `coordinator`. */
-const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: levelFor('jobSchedules') } as const
+const appMethodTraits = { access: 'everybody', keyRole: 'coordinator' } as const
 
 /** @internal */
 export const jobScheduleMethods = {

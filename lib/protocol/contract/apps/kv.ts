@@ -147,7 +147,6 @@ export interface KV {
   /**
    * Resets a key's time to live to `ttlMs` from now, without changing its value or version. Resolves with false if the key does
    * not exist.
-   * @since 0.5.0
    * @example
    * if (!(await cluster.kv.touch('session/42', { ttlMs: 60_000 }))) console.log('the session has ended')
    */
@@ -243,7 +242,6 @@ export const kvMethods = {
     stale: 'ifAsked',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 1,
     isQueued: true,
   }),
   'kv.read': defineMethod({
@@ -252,10 +250,9 @@ export const kvMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     isQueued: true,
   }),
-  /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. `start` and `limit` came with release 0.5.0. */
+  /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. */
   'kv.list': defineMethod({
     params: v.strictObject({
       prefix: key,
@@ -268,7 +265,6 @@ export const kvMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 1,
     isList: true,
     isQueued: true,
   }),
@@ -278,7 +274,6 @@ export const kvMethods = {
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 1,
     isPut: true,
     isBrief: true,
     isQueued: true,
@@ -290,7 +285,6 @@ export const kvMethods = {
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 4,
     isBrief: true,
     isQueued: true,
   }),
@@ -299,7 +293,6 @@ export const kvMethods = {
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 1,
     isBrief: true,
     isQueued: true,
   }),
@@ -312,7 +305,6 @@ export const kvMethods = {
     target: { of: ({ writes }) => writes.map(({ key, value }) => `${value === undefined ? 'delete' : 'put'} ${key}`).sort() },
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     isBrief: true,
     isQueued: true,
   }),
@@ -322,7 +314,6 @@ export const kvMethods = {
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 5,
     isBrief: true,
     isQueued: true,
   }),
@@ -332,7 +323,6 @@ export const kvMethods = {
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     isBrief: true,
     isQueued: true,
   }),

@@ -17,7 +17,6 @@ import {
   leaseMsMin,
   runErrorCharsMax,
 } from '../../../model/apps/lease.js'
-import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -89,10 +88,7 @@ export interface Registration extends Disposable, AsyncDisposable {
 export interface CronRegistration extends Registration {
   /** Withdraws the offer and aborts a run. Resolves when another process can take over. Never rejects. Idempotent. */
   stop(): Promise<void>
-  /**
-   * Starts no further run, and gives the current one `timeoutMs` to finish before it is aborted.
-   * @since 0.10.0
-   */
+  /** Starts no further run, and gives the current one `timeoutMs` to finish before it is aborted. */
   stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 
@@ -103,7 +99,6 @@ export interface OnStop {
    * locks and singletons are still held, and managers that stop together keep their quorum. All registered functions run at the same
    * time. `signal` aborts when the stop's `timeoutMs` is over, by default after 30 s. An error is logged.
    * @returns Dispose of it to withdraw the work.
-   * @since 0.10.0
    * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED (the stop has begun)
    * @example
    * const unsaved = { visits: 7 }
@@ -213,7 +208,6 @@ export interface Duties {
   /**
    * Triggers a cron job now, or after its current run. Resolves when the cluster has stored the request. Requests that wait
    * together share one run, and the regular schedule is not affected.
-   * @since 0.5.0
    * @throws ERR_SKEIN_NOT_FOUND if no process offers a schedule with this name
    * @example await cluster.duties.run('report')
    */
@@ -266,7 +260,7 @@ export interface ClaimGrant {
   readonly sinceMs?: number
   /** For a schedule: the time of a lost run that is to be repeated. */
   readonly repeatMs?: number
-  /** For a schedule: the latest time that was started or skipped. Leaders before release 0.5.0 omit it. */
+  /** For a schedule: the latest time that was started or skipped. */
   readonly settledMs?: number
   /** For a schedule: a run was requested, and has not started. */
   readonly isRequested?: true
@@ -275,12 +269,9 @@ export interface ClaimGrant {
 /** What the leader adds when it opens or renews a lease. */
 export interface LeaseResponse {
   readonly wallMs: number
-  /**
-   * The cluster has the capability `handBack`, so every manager supports `leases.announceStop` and the other additions of
-   * its feature level.
-   */
+  /** Always set. Without it, a client of 0.10.0 would neither announce its stops nor report the progress of jobs. */
   readonly hasHandBack?: true
-  /** The same for the capability `lastWork`, whose level also lets a handler put its job off. */
+  /** Always set. Without it, a client of 0.10.0 would neither keep the quorum for its last work nor postpone a job. */
   readonly hasLastWork?: true
 }
 
@@ -317,7 +308,6 @@ export const leaseMethods = {
     target: ['nonce'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'claims',
   }),
   /**
@@ -330,7 +320,6 @@ export const leaseMethods = {
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'upkeep',
   }),
   /** Names the task in which the holder works on a queue, so that the leader stops idle workers first. */
@@ -339,7 +328,6 @@ export const leaseMethods = {
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: levelFor('idleWorkers'),
     lane: 'claims',
   }),
   /** Announces that a queue worker, or the holder of a cron job, starts no new work and is finishing what it has. */
@@ -348,7 +336,6 @@ export const leaseMethods = {
     target: ['lease', 'work'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: levelFor('handBack'),
     lane: 'claims',
   }),
   /** Tells stopping managers that the holder needs a quorum for its own stop. See `LeaseRecord.lastWork`. */
@@ -357,7 +344,6 @@ export const leaseMethods = {
     target: ['lease', 'state'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: levelFor('lastWork'),
     lane: 'claims',
   }),
   /** With `isExpired`, the lease's jobs wait a moment for the holder's late reports. */
@@ -366,7 +352,6 @@ export const leaseMethods = {
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'claims',
   }),
   /** The grants of a lease. If the stream breaks, the leader checks whether the holder has died. */
@@ -378,7 +363,6 @@ export const leaseMethods = {
     isReopened: true,
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'grants',
   }),
   /** Requests a lock or duty. Returns null if the claim must wait; the grant then arrives on the `lease` stream. */
@@ -399,7 +383,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'claims',
     isBrief: true,
   }),
@@ -408,7 +391,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'claims',
     isBrief: true,
   }),
@@ -419,7 +401,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'claims',
   }),
   /** Starts the run that `duties.run` requested. Returns null if no request waits. */
@@ -429,7 +410,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 5,
     lane: 'claims',
   }),
   /** Returns how many runs in a row have failed, on any peer. */
@@ -439,7 +419,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     lane: 'claims',
   }),
   /**
@@ -451,7 +430,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 5,
     lane: 'claims',
   }),
   /** For a scheduled run that returned after its claim had ended. */
@@ -460,7 +438,6 @@ export const leaseMethods = {
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 5,
     lane: 'claims',
   }),
   'duties.run': defineMethod({
@@ -468,14 +445,12 @@ export const leaseMethods = {
     target: ['name'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 5,
   }),
   'duties.evict': defineMethod({
     target: [],
     access: 'operators',
     keyRole: 'admin',
     audit: 'always',
-    level: 5,
   }),
   'duties.list': defineMethod({
     params: v.strictObject({ only: v.optional(v.literal('lock')) }),
@@ -484,7 +459,6 @@ export const leaseMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
     isList: true,
   }),
 }

@@ -7,7 +7,6 @@
 import * as v from 'valibot'
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
 import { isMachineName, machineNameMessage, messageBytesMax } from '../../../model/apps/machine.js'
-import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -182,7 +181,6 @@ export const machineMethods = {
     target: ['name'],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: levelFor('stateMachines'),
     isQueued: true,
   }),
   /** `message` is encoded plain data. */
@@ -192,7 +190,6 @@ export const machineMethods = {
     effect: 'read',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: levelFor('stateMachines'),
     isQueued: true,
   }),
   'machines.list': defineMethod({
@@ -201,7 +198,6 @@ export const machineMethods = {
     stale: 'marked',
     access: 'everybody',
     keyRole: 'coordinator',
-    level: levelFor('stateMachines'),
     isList: true,
     isQueued: true,
   }),
@@ -211,7 +207,6 @@ export const machineMethods = {
     access: 'operators',
     keyRole: 'admin',
     audit: 'changes',
-    level: levelFor('stateMachines'),
     isQueued: true,
   }),
 }

@@ -28,7 +28,6 @@ import {
   resultBytesMax,
   stackCharsMax,
 } from '../../../model/apps/queue.js'
-import { levelFor } from '../../../model/capabilities.js'
 import { type Call, requestIdCharsMax } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -203,21 +202,14 @@ export interface Queues {
   resume(name: string, o?: Call): Promise<void>
   /** Changes the given settings, and leaves the others. */
   configure(name: string, settings: QueueSettings, o?: Call): Promise<void>
-  /**
-   * Lists a page of the queue's schedules.
-   * @since 0.8.0
-   */
+  /** Lists a page of the queue's schedules. */
   schedules(name: string, o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage>
-  /**
-   * Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none.
-   * @since 0.8.0
-   */
+  /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. */
   unschedule(name: string, id: string, o?: Call): Promise<boolean>
 }
 
 /**
- * A job handed to a worker. A `failuresLeft` of 0 means that the attempt is already revoked. A cluster below feature level 6
- * omits it, and accepts no stack traces.
+ * A job handed to a worker. A `failuresLeft` of 0 means that the attempt is already revoked.
  * @internal
  */
 export type TakenJob = readonly [
@@ -226,15 +218,14 @@ export type TakenJob = readonly [
   attempt: number,
   group: string,
   timeoutMs: number,
-  failuresLeft?: number,
+  failuresLeft: number,
 ]
 
 /** An attempt that its worker must abort. @internal */
 export type Revocation = readonly [id: string, turn: string, reason: 'cancelled' | 'replaced']
 
 /**
- * Whether a job can start. `leaseMs` is set if the next job needs a longer lease than the worker's. A worker of 0.5.0 reads the
- * object as true, which costs it one exchange.
+ * Whether a job can start. `leaseMs` is set if the next job needs a longer lease than the worker's.
  * @internal
  */
 export type WorkerNotice =
@@ -266,7 +257,7 @@ export interface ActivityUpdate {
 export interface EventPage {
   readonly events: readonly Uint8Array[]
   readonly hasGap: boolean
-  /** Where a new stream would continue. Managers before 0.9.0 omit this and `isResumed`. */
+  /** Where a new stream would continue. */
   readonly next?: EventPosition
   /** The stream began at the position that the reader asked for. */
   readonly isResumed?: boolean
@@ -340,7 +331,7 @@ const notes = atMost(
 )
 
 /** Any peer or client may call these. */
-const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: 5 } as const
+const appMethodTraits = { access: 'everybody', keyRole: 'coordinator' } as const
 
 /**
  * A worker holds its jobs under a `lease`, which it keeps renewing.
@@ -363,8 +354,8 @@ export const queueMethods = {
       ),
     }),
     /**
-     * For each job: true if it is new, or else the state of the existing job with its id. Managers before 0.8.0 return false
-     * instead. Since 0.9.0, the command's log index follows the last job, where earlier clients ignore it.
+     * For each job: true if it is new, or else the state of the existing job with its id. The command's log index follows the
+     * last job.
      */
     result:
       returns<readonly (readonly (boolean | QueueJobState | number)[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
@@ -409,7 +400,6 @@ export const queueMethods = {
     params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
     target: ['queue'],
     ...appMethodTraits,
-    level: levelFor('jobControl'),
     lane: 'claims',
     isBrief: true,
   }),
@@ -419,22 +409,16 @@ export const queueMethods = {
     result: returns<number>(),
     target: [],
     ...appMethodTraits,
-    level: levelFor('jobSchedules'),
   }),
   /** A new leader fetches its predecessor's in-memory backlog of events. */
   'queues.handover': handoverMethod,
   /** Streams a queue's events until the leader's term ends. An empty page is a keep-alive. */
   'queues.events': defineMethod({
-    params: v.pipe(
-      v.strictObject({ queue: name, after: v.optional(v.strictObject({ recording: token, index: count })) }),
-      // Restore the `?` suffix that lets an older release ignore the field, because the call may be forwarded to an older leader.
-      v.transform(({ after, ...rest }) => ({ ...rest, ...(after && { 'after?': after }) })),
-    ),
+    params: v.strictObject({ queue: name, after: v.optional(v.strictObject({ recording: token, index: count })) }),
     result: returns<EventPage>(),
     effect: 'stream',
     servedBy: 'leader',
     ...appMethodTraits,
-    level: levelFor('jobSchedules'),
   }),
   /** Wakes the worker, and lists its revoked attempts. False is a keep-alive. Ends with the leader's term. */
   'queues.follow': defineMethod({
@@ -455,16 +439,12 @@ export const queueMethods = {
   }),
   /** Streams the outcomes of jobs until all have finished, or the leader's term ends. An empty item is a keep-alive. */
   'queues.results': defineMethod({
-    params: v.pipe(
-      v.strictObject({
-        queue: name,
-        ids: atMost(name, awaitedIdsMax),
-        /** For each id, the index of the caller's `queue.add` command, or 0 for the latest job with that id. */
-        versions: v.optional(atMost(count, awaitedIdsMax)),
-      }),
-      // Restore the `?` suffix that lets an older release ignore the field, because the call may be forwarded to an older leader.
-      v.transform(({ versions, ...rest }) => ({ ...rest, ...(versions && { 'versions?': versions }) })),
-    ),
+    params: v.strictObject({
+      queue: name,
+      ids: atMost(name, awaitedIdsMax),
+      /** For each id, the index of the caller's `queue.add` command, or 0 for the latest job with that id. */
+      versions: v.optional(atMost(count, awaitedIdsMax)),
+    }),
     result: returns<readonly JobEnding[]>(),
     effect: 'stream',
     servedBy: 'leader',
@@ -502,7 +482,7 @@ export const queueMethods = {
   }),
   'queues.job': defineMethod({
     params: v.strictObject({ queue: name, id: name }),
-    result: returns<(Omit<QueueJob<Uint8Array, Uint8Array>, 'logs'> & Partial<Pick<QueueJob, 'logs'>>) | null>(),
+    result: returns<QueueJob<Uint8Array, Uint8Array> | null>(),
     effect: 'read',
     ...appMethodTraits,
     isQueued: true,
@@ -521,7 +501,6 @@ export const queueMethods = {
     result: returns<number>(),
     target: { of: ({ queue, ids }) => [queue, ids?.length, ...(ids ?? []).toSorted()] },
     ...appMethodTraits,
-    level: levelFor('jobControl'),
     audit: 'refusals',
     isQueued: true,
   }),
@@ -530,7 +509,6 @@ export const queueMethods = {
     result: returns<number>(),
     target: { of: ({ queue, ids }) => [queue, ids.length, ...ids.toSorted()] },
     ...appMethodTraits,
-    level: levelFor('handBack'),
     audit: 'refusals',
     isQueued: true,
   }),

@@ -5,8 +5,7 @@
 
 import * as v from 'valibot'
 import type { BacklogPage } from '../../../model/apps/backlog-pages.js'
-import { batchMessagesMax, messageBytesMax, smallMessageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
-import { levelFor } from '../../../model/capabilities.js'
+import { batchMessagesMax, messageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import { bytes, count } from '../schemas.js'
@@ -32,8 +31,7 @@ export interface Topics {
    * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
    * @param message At most 1 MiB of JSON values, dates and bytes. A class instance arrives as its
    * fields, or as its `toJSON()`.
-   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_PRECONDITION (a large message, while a peer
-   *   runs an earlier release), and the common errors listed under `Call`
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), and the common errors listed under `Call`
    * @example
    * await cluster.broadcast('prices', { item: 'tea', cents: 350 })
    */
@@ -65,7 +63,6 @@ export const handoverMethod = defineMethod({
   stale: 'always',
   access: 'managers',
   keyRole: 'none',
-  level: levelFor('topicHandover'),
 })
 
 /** @internal */
@@ -79,28 +76,22 @@ export const topicMethods = {
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
   }),
   /**
    * Without `after`, returns only the current position. With `wait`, waits for a message. It is not declared as a read, because
    * it reads no tables: it needs a leader with a quorum, but no Raft round trip.
    */
   'topics.poll': defineMethod({
-    params: v.pipe(
-      v.strictObject({
-        topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
-        after: v.optional(v.strictObject({ term: count, index: count })),
-        wait: v.boolean(),
-        /** The largest message that the subscriber accepts. Earlier releases omit it. */
-        bytesMax: v.optional(count, smallMessageBytesMax),
-      }),
-      // Restore the `?` suffix that lets an older release ignore the field, because the call may be forwarded to an older leader.
-      v.transform(({ bytesMax, ...rest }) => ({ ...rest, 'bytesMax?': bytesMax })),
-    ),
+    params: v.strictObject({
+      topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
+      after: v.optional(v.strictObject({ term: count, index: count })),
+      wait: v.boolean(),
+      /** The largest message that the subscriber accepts. Only a leader of 0.10.0 reads it, and assumes 64 KiB without it. */
+      bytesMax: v.optional(count),
+    }),
     result: returns<TopicPage>(),
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
-    level: 3,
   }),
 }

@@ -44,7 +44,6 @@ export const backupMethods = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     audit: 'always',
-    level: 2,
     hidden: 'key',
   }),
 }

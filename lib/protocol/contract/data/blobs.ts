@@ -39,7 +39,6 @@ export interface Blobs {
   /**
    * Stores a file, given by its path, or bytes. Resolves when two nodes hold them, if there are two. A blob that no service uses
    * is collected after an hour.
-   * @since 0.5.0
    * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_PRECONDITION (the file changed
    *   meanwhile), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ABORTED
    */
@@ -85,7 +84,6 @@ export const blobMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** For `doctor`. It covers all namespaces. */
   'blobs.check': defineMethod({
@@ -93,7 +91,6 @@ export const blobMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 5,
   }),
   /** Protects the blobs from garbage collection, and returns the digests that still have to be uploaded. */
   'blobs.reserve': defineMethod({
@@ -104,7 +101,6 @@ export const blobMethods = {
     target: { of: ({ blobs }) => blobs.map(({ digest }) => digest).sort() },
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Responds with the offset to go on from, or null once the blob is stored. Data at any other offset is ignored. */
   'blobs.write': defineMethod({
@@ -114,7 +110,6 @@ export const blobMethods = {
     audit: 'refusals',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Waits a few seconds for each blob to get a second replica. `waiting` gives the reason why no replication is in progress. */
   'blobs.await': defineMethod({
@@ -123,7 +118,6 @@ export const blobMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Called by the node `ref`, for a blob of its own task. With `isDoubted`, the holders verify their copies. */
   'blobs.locate': defineMethod({
@@ -132,6 +126,5 @@ export const blobMethods = {
     effect: 'read',
     access: 'agents',
     keyRole: 'none',
-    level: 5,
   }),
 }

@@ -61,7 +61,6 @@ export interface Images {
   build(spec: BuildSpec, o?: BuildOptions): Promise<BuiltImage>
   /**
    * Sends an image of this host's Docker engine to the built-in registry. Only missing layers are uploaded.
-   * @since 0.5.0
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, or no engine),
    *   ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_ABORTED
    */
@@ -134,18 +133,17 @@ const password = v.pipe(v.string(passwordMessage), v.maxLength(passwordCharsMax,
 
 /** @internal */
 export const imageMethods = {
-  /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
+  /** `explain` asks for the `warnings`. */
   'images.pin': defineMethod({
     /**
      * With `held`, the tag is resolved only from images that the nodes' engines already have, and stays unpinned if there is
-     * none. From feature level 8.
+     * none.
      */
     params: v.strictObject({ spec, explain: v.exactOptional(v.literal(true)), held: v.exactOptional(v.literal(true)) }),
     result: returns<ServiceSpec & { readonly warnings?: readonly string[] }>(),
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
   /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image, in the namespace `tenant`. */
   'images.credentials': defineMethod({
@@ -154,7 +152,6 @@ export const imageMethods = {
     effect: 'read',
     access: 'agents',
     keyRole: 'none',
-    level: 3,
   }),
   /** The node `ref` reports the progress of a pull as text (`words`), for the namespace `tenant`. */
   'images.progress': defineMethod({
@@ -162,11 +159,10 @@ export const imageMethods = {
     target: ['ref'],
     access: 'agents',
     keyRole: 'none',
-    level: 3,
   }),
   /**
    * Starts a build, and returns its node and id. `node` is the preferred builder. `registries` are those of the base images.
-   * `store` keeps the image for the built-in registry, and needs feature level 5.
+   * `store` keeps the image for the built-in registry.
    */
   'builds.start': defineMethod({
     params: v.strictObject({
@@ -180,7 +176,6 @@ export const imageMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: 'always',
-    level: 3,
   }),
   /** Uploads the next chunk of the build context. Empty data ends the upload. Returns false if the build is no longer running. */
   'builds.feed': defineMethod({
@@ -190,7 +185,6 @@ export const imageMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: 'refusals',
-    level: 3,
   }),
   /** Reads the build's output from line `from`, and its result once it has ended. */
   'builds.read': defineMethod({
@@ -199,7 +193,6 @@ export const imageMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
   /** Makes the node drop the build, whether or not it has finished. */
   'builds.end': defineMethod({
@@ -208,7 +201,6 @@ export const imageMethods = {
     access: 'operators',
     keyRole: 'deployer',
     audit: 'refusals',
-    level: 3,
   }),
   'registries.login': defineMethod({
     params: v.strictObject({ registry: shortText, username: shortText, password }),
@@ -216,7 +208,6 @@ export const imageMethods = {
     target: ['registry'],
     access: 'operators',
     keyRole: 'admin',
-    level: 3,
     hidden: 'password',
   }),
   'registries.logout': defineMethod({
@@ -224,7 +215,6 @@ export const imageMethods = {
     target: ['registry'],
     access: 'operators',
     keyRole: 'admin',
-    level: 3,
   }),
   'registries.list': defineMethod({
     result: returns<List<Registry>>(),
@@ -232,7 +222,6 @@ export const imageMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'admin',
-    level: 3,
     isList: true,
   }),
 }

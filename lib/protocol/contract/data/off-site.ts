@@ -102,10 +102,7 @@ export type BackupEvent =
 export interface BackupRunOptions extends LongCall<BackupEvent> {
   /** Called when a request to the target keeps failing. The backup retries it for up to 15 minutes. */
   readonly onRetry?: ((error: SkeinError) => void) | undefined
-  /**
-   * Exempts the backup from retention until it is unpinned. Default false.
-   * @since 0.8.0
-   */
+  /** Exempts the backup from retention until it is unpinned. Default false. */
   readonly pin?: boolean | undefined
 }
 
@@ -162,7 +159,7 @@ export interface BackupStatus {
 export interface Backups {
   /**
    * Writes one backup from this process. It deletes no earlier backup.
-   * @throws ERR_SKEIN_STORAGE (the target failed), ERR_SKEIN_PRECONDITION (the backup lacks a volume, or the level is below 6)
+   * @throws ERR_SKEIN_STORAGE (the target failed), ERR_SKEIN_PRECONDITION (the backup lacks a volume)
    * @example
    * await cluster.backups.run({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
    */
@@ -192,7 +189,7 @@ export interface Backups {
   list(o?: Call): Promise<readonly StoredRun[]>
   /**
    * Exempts a backup on the schedule's target from retention. It no longer counts towards `keep`.
-   * @throws ERR_SKEIN_NOT_FOUND (no schedule, or no such backup), ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (the feature level is below 8)
+   * @throws ERR_SKEIN_NOT_FOUND (no schedule, or no such backup), ERR_SKEIN_STORAGE
    */
   pin(name: string, o?: Call): Promise<void>
   /** Returns a pinned backup to retention, so that the next scheduled backup may delete it. @throws as `pin` */
@@ -237,7 +234,6 @@ export type FilesItem =
 
 /** @internal */
 export interface RunPlan extends Omit<BackupPlan, 'volumes' | 'projectFiles'> {
-  /** From level 8. */
   readonly files?: readonly RunFiles[]
   readonly cluster: string
   /** The id of the first cluster in the line of restores. */
@@ -246,7 +242,7 @@ export interface RunPlan extends Omit<BackupPlan, 'volumes' | 'projectFiles'> {
   readonly wallMs: number
   readonly bindings: readonly RunBinding[]
   readonly withoutData: readonly string[]
-  /** The bindings that are read only after, or by, a command in a task. Managers before 0.8.0 omit this. */
+  /** The bindings that are read only after, or by, a command in a task. */
   readonly awaitingCommands?: readonly string[]
   readonly warnings: readonly string[]
 }
@@ -270,7 +266,7 @@ const secret = v.optional(v.pipe(v.string('expected a text'), v.maxLength(8_192,
 const url = v.pipe(v.string(), v.maxLength(4_400))
 const retentionCount = v.pipe(count, v.maxValue(10_000))
 /** The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). */
-const adminOnly = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
+const adminOnly = { access: 'operators', keyRole: 'clusterAdmin' } as const
 const reads = { ...adminOnly, params: nothing, effect: 'read', stale: 'refused' } as const
 const writes = { ...adminOnly, result: returns<null>(), effect: 'write' } as const
 
@@ -292,7 +288,6 @@ export const offSiteMethods = {
   }),
   'backups.files': defineMethod({
     ...adminOnly,
-    level: 8,
     params: v.strictObject({ stack: url, namespace: v.exactOptional(shortText), path: url }),
     result: returns<FilesItem>(),
     effect: 'stream',
@@ -340,7 +335,6 @@ export const offSiteMethods = {
   'backups.unschedule': defineMethod({ ...writes, target: [], params: nothing }),
   'backups.pin': defineMethod({
     ...writes,
-    level: 8,
     target: ['name'],
     params: v.strictObject({ name: shortText, isPinned: v.boolean() }),
   }),

@@ -27,10 +27,7 @@ export interface PayloadSpec {
   readonly data: Uint8Array | string
   /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
-  /**
-   * Up to 8,192 characters that skein stores and never reads. They are not kept secret.
-   * @since 0.5.0
-   */
+  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. */
   readonly note?: string | undefined
 }
 
@@ -123,7 +120,6 @@ export const payloadMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
     hidden: 'data',
   }),
   'secrets.get': defineMethod({
@@ -133,7 +129,6 @@ export const payloadMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   /** Allows guessing a value, so it is only for roles that could give the secret to a task anyway. */
   'secrets.matches': defineMethod({
@@ -142,7 +137,6 @@ export const payloadMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
     hidden: 'data',
   }),
   'secrets.list': defineMethod({
@@ -152,7 +146,6 @@ export const payloadMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
     isList: true,
   }),
   'secrets.update': defineMethod({
@@ -161,14 +154,12 @@ export const payloadMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   'secrets.remove': defineMethod({
     params: byRef,
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   'configs.create': defineMethod({
     params: newPayload,
@@ -176,7 +167,6 @@ export const payloadMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
     hidden: 'data',
   }),
   'configs.get': defineMethod({
@@ -186,7 +176,6 @@ export const payloadMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   'configs.list': defineMethod({
     params: byFilter,
@@ -195,7 +184,6 @@ export const payloadMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'viewer',
-    level: 1,
     isList: true,
   }),
   'configs.update': defineMethod({
@@ -204,13 +192,11 @@ export const payloadMethods = {
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
   'configs.remove': defineMethod({
     params: byRef,
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 1,
   }),
 }

@@ -109,7 +109,7 @@ export interface Rebuilds {
 }
 
 /** The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). */
-const forAdmins = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
+const forAdmins = { access: 'operators', keyRole: 'clusterAdmin' } as const
 const archive = v.strictObject({ binding: v.string(), nodeName: v.string(), sizeBytes: v.number(), isUnchanged: v.boolean() })
 
 /** @internal */

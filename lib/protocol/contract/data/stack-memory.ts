@@ -9,6 +9,7 @@ import { levelFor } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { RejectedImage } from '../../../model/stacks/release-run.js'
 import { type ImagePin, retainedServicesMax } from '../../../model/stacks/retained-service.js'
+import type { Route } from '../../../model/traffic/http-route.js'
 import { defineMethod, returns } from '../define.js'
 import { shortText, spec } from '../schemas.js'
 
@@ -29,18 +30,25 @@ export interface StackMemory {
   readonly removed: readonly ServiceSpec[]
   /** The images that services have or last had, and those that were pulled or built for them. The latter come first. */
   readonly images: readonly (ServicePin & { readonly isPrepared?: true })[]
-  /** The images that skein built for failed releases, and then also the images to use instead, best first. */
+  /** The images that were built for refused or failed deploys. */
   readonly rejected?: readonly RejectedImage[]
+  /** Each service's latest good image. Absent unless an image is rejected or undone. */
   readonly lastGood?: readonly ServicePin[]
   readonly undone?: readonly UndoneBuild[]
   /** For each service with anonymous volumes, the template by which its tasks find them. */
   readonly templates: readonly { readonly service: string; readonly template: string }[]
+  /** The number of the newest release, or 0. A leader of skein 0.10.0 omits it. */
+  readonly newest?: number
   /** The number of a release that the leader has yet to finish. */
   readonly unfinished?: number
+  /** The newest release has not succeeded, and other specs have taken its place. */
+  readonly isAbandoned?: true
+  /** The routes in the files of each recent deploy. */
+  readonly declaredRoutes?: readonly (readonly Route[])[]
 }
 
 /** The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. */
-const deployers = { access: 'operators', keyRole: 'deployer', level: levelFor('retainedServices') } as const
+const deployers = { access: 'operators', keyRole: 'deployer' } as const
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(retainedServicesMax))
 
@@ -58,6 +66,12 @@ export const stackMemoryMethods = {
   'stacks.prepareImages': defineMethod({
     ...write,
     params: v.strictObject({ stack: shortText, specs: list(spec), forget: list(shortText) }),
+  }),
+  /** Records an image that a deploy has built, in case that deploy never becomes a release. */
+  'stacks.recordBuild': defineMethod({
+    ...write,
+    level: levelFor('unreleasedBuilds'),
+    params: v.strictObject({ stack: shortText, service: shortText, image: v.pipe(v.string(), v.maxLength(1_000)) }),
   }),
   /** Begins removing a stack while retaining the specs of its services. It supersedes any deploy in progress. */
   'stacks.down': defineMethod({ ...write, params: v.strictObject({ stack: shortText, keepsHistory: v.boolean() }) }),

@@ -44,7 +44,7 @@ export interface BegunStackMove extends Omit<StackMove, 'transfer'> {
 
 const path = v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096))
 /** The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. */
-const writes = { access: 'operators', keyRole: 'deployer', level: 8, effect: 'write', target: ['stack'] } as const
+const writes = { access: 'operators', keyRole: 'deployer', effect: 'write', target: ['stack'] } as const
 
 /**
  * `audit: 'always'` audits every call, and 'refusals' only denied ones.

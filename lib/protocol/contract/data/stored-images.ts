@@ -47,7 +47,6 @@ export const storedImageMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Names the image whose configuration and layers were sent as blobs. */
   'images.store': defineMethod({
@@ -56,7 +55,6 @@ export const storedImageMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   'images.list': defineMethod({
     result: returns<List<StoredImage>>(),
@@ -64,7 +62,6 @@ export const storedImageMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'viewer',
-    level: 5,
     isList: true,
   }),
   'images.remove': defineMethod({
@@ -72,7 +69,6 @@ export const storedImageMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /**
    * Stores one chunk of a blob, which the leader takes from the node that has built the image. Returns the offset to go on from,
@@ -91,6 +87,5 @@ export const storedImageMethods = {
     audit: 'refusals',
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
 }

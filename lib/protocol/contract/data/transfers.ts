@@ -35,10 +35,7 @@ export interface VolumeTransfer {
   readonly totalBytes: number
   /** Why it waits or has failed. For a restore that is `done`, other data that a task still lacks. May be empty. */
   readonly reason: string
-  /**
-   * `reason` for programs. Absent if that is empty.
-   * @since 0.7.0
-   */
+  /** `reason` for programs. Absent if that is empty. */
   readonly cause?: TransferReason
   /** Says what the tasks see and the transfer leaves out, such as ACLs. */
   readonly omissions?: readonly string[]
@@ -57,10 +54,7 @@ export interface VolumeTransfer {
     /** The ids of the older copies that are deleted when this one is complete. */
     readonly displaces: readonly string[]
   }
-  /**
-   * How long a copy has paused the tasks. Absent if none was paused.
-   * @since 0.7.0
-   */
+  /** How long a copy has paused the tasks. Absent if none was paused. */
   readonly pausedMs?: number
   /** What a restore over existing data is copying now. */
   readonly leg?: RestoreLeg
@@ -164,7 +158,7 @@ export interface VolumeTransfers {
   ): Promise<VolumeTransfer>
   /**
    * Keeps a snapshot until it is unpinned or discarded. It no longer counts towards `keep`.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PRECONDITION (the feature level is below 8)
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA
    */
   pin(id: string, o?: Call): Promise<void>
   /** Returns a pinned snapshot to retention, so that the volume's next snapshot may delete it. @throws ERR_SKEIN_NOT_FOUND */
@@ -203,7 +197,7 @@ const bytesUpTo = (most: number) =>
     v.custom<Uint8Array>((value) => value instanceof Uint8Array, 'expected bytes'),
     v.maxLength(most),
   )
-const forDeployers = { access: 'operators', keyRole: 'deployer', level: 5 } as const
+const forDeployers = { access: 'operators', keyRole: 'deployer' } as const
 const transferWrite = { ...forDeployers, result: returns<VolumeTransfer>(), effect: 'write' } as const
 const streams = { ...forDeployers, result: returns<Uint8Array>(), effect: 'stream', servedBy: 'leader' } as const
 
@@ -262,7 +256,6 @@ export const transferMethods = {
   }),
   'volumes.pin': defineMethod({
     ...forDeployers,
-    level: 8,
     params: v.strictObject({ id: shortText, isPinned: v.boolean() }),
     target: ['id'],
   }),
@@ -298,6 +291,5 @@ export const transferMethods = {
     effect: 'read',
     access: 'agents',
     keyRole: 'none',
-    level: 5,
   }),
 }

@@ -38,10 +38,7 @@ export interface Volume {
    * task of a `database` waits for its node. Backups hold neither.
    */
   readonly binding?: 'loose' | 'database'
-  /**
-   * The disk space that the data took at its last measurement. Absent until then, and for network storage.
-   * @since 0.6.0
-   */
+  /** The disk space that the data took at its last measurement. Absent until then, and for network storage. */
   readonly sizeBytes?: number
   /** When the newest copy was taken whose node is not down. */
   readonly copiedAt?: Date
@@ -81,7 +78,6 @@ export interface Volumes extends VolumeTransfers {
   list(o?: Call & { readonly loose?: boolean | undefined }): Promise<List<Volume>>
   /**
    * Previews what an operation would do to the data of running services, except for data that it keeps.
-   * @since 0.8.0
    * @throws ERR_SKEIN_NOT_FOUND
    */
   plan(operation: DataOperation, o?: DataPlanCall): Promise<readonly DataFate[]>
@@ -136,7 +132,6 @@ export const volumeMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
     isList: true,
   }),
   'volumes.plan': defineMethod({
@@ -149,7 +144,6 @@ export const volumeMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 8,
   }),
   'volumes.get': defineMethod({
     params: v.strictObject({ name }),
@@ -158,7 +152,6 @@ export const volumeMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
   'volumes.remove': defineMethod({
     params: v.strictObject({ name, force: v.boolean() }),
@@ -167,7 +160,6 @@ export const volumeMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 3,
   }),
   /** Lets these services start although their bound data is missing or was replaced. Returns a message for each such volume. */
   'volumes.acceptEmpty': defineMethod({
@@ -176,7 +168,6 @@ export const volumeMethods = {
     target: { of: ({ specs }) => specs.map((spec) => spec?.name).sort() },
     access: 'operators',
     keyRole: 'deployer',
-    level: 8,
   }),
   /** Refused if one of the volumes could not be deleted once its services are gone. `isEverywhere`: any node may have one. */
   'volumes.checkRemoval': defineMethod({
@@ -184,7 +175,6 @@ export const volumeMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 8,
   }),
   'volumes.bind': defineMethod({
     params: v.strictObject({ name, node: shortText, empty: v.boolean() }),
@@ -192,7 +182,6 @@ export const volumeMethods = {
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Binds the data of services that are about to be created one by one. */
   'volumes.reserve': defineMethod({
@@ -200,7 +189,6 @@ export const volumeMethods = {
     target: { of: ({ specs }) => specs.map((spec) => spec?.name).sort() },
     access: 'operators',
     keyRole: 'deployer',
-    level: 5,
   }),
   /** Whether one of these volumes or directories holds a database's marker file. False if its node cannot be asked. */
   'volumes.holdDatabase': defineMethod({
@@ -209,7 +197,6 @@ export const volumeMethods = {
     effect: 'read',
     access: 'operators',
     keyRole: 'deployer',
-    level: 8,
   }),
   /** Called by the node `ref` about the sent files of one of its tasks. */
   'files.report': defineMethod({
@@ -218,7 +205,6 @@ export const volumeMethods = {
     access: 'agents',
     keyRole: 'none',
     audit: 'refusals',
-    level: 5,
   }),
   /**
    * Called by the node `ref` before it creates the container of one of its tasks. The response says whether the task may start
@@ -230,6 +216,5 @@ export const volumeMethods = {
     target: ['task'],
     access: 'agents',
     keyRole: 'none',
-    level: 5,
   }),
 }

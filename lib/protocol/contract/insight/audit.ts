@@ -51,7 +51,6 @@ export const auditMethods = {
     stale: 'marked',
     access: 'operators',
     keyRole: 'admin',
-    level: 5,
     isList: true,
     outlivesNamespace: true,
   }),
@@ -62,6 +61,5 @@ export const auditMethods = {
     access: 'managers',
     keyRole: 'none',
     audit: 'refusals',
-    level: 5,
   }),
 }

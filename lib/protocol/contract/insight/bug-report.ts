@@ -65,6 +65,5 @@ export const bugReportMethods = {
     stale: 'always',
     access: 'operators',
     keyRole: 'clusterAdmin',
-    level: 7,
   }),
 }

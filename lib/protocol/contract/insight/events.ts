@@ -52,7 +52,6 @@ export const eventMethods = {
     stale: 'marked',
     access: 'restricted',
     keyRole: 'viewer',
-    level: 3,
     isList: true,
   }),
 }

@@ -102,7 +102,7 @@ export class LineMatcher {
     const pieces = buffered.pieces.splice(0)
     if (pieces[0] === undefined) return []
     const text = pieces.map(({ text }) => text).join('')
-    const isMatch = this.#test(text) || (pieces.some(({ bytes }) => bytes) && this.#test(pieces.map(asLatin1).join('')))
+    const isMatch = this.#test(text)
     if (!this.#filter.traces) return isMatch ? pieces : []
     const { finder, unsent } = buffered
     // `reach` is the number of earlier lines that belong to the same stack trace as this one. If this line or one of those
@@ -117,11 +117,6 @@ export class LineMatcher {
     unsent.splice(0, unsent.length - finder.reachMax)
     return []
   }
-}
-
-/** Latin-1 is the commonest encoding of logs that are not UTF-8. */
-function asLatin1({ text, bytes }: UnitLogLine): string {
-  return bytes === undefined ? text : Buffer.from(bytes).toString('latin1')
 }
 
 export async function* matchingLines(lines: AsyncIterable<UnitLogLine>, filter: LogFilter): AsyncGenerator<UnitLogLine> {

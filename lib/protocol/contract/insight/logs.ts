@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot'
-import { isSkeinError } from '../../../base/errors.js'
 import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions } from '../../../model/tasks/task-io.js'
 import type { Validated } from '../define.js'
@@ -31,7 +30,7 @@ export interface LogLine {
   readonly unfinished?: true
   /**
    * The line is from skein, and says why the response is incomplete. Its `task` is ''.
-   * - `unanswered`: `node` did not respond, or runs a release that cannot search. If `node` is '', no manager responded.
+   * - `unanswered`: `node` did not respond. If `node` is '', no manager responded.
    * - `cut`: lines were left out, because the response reached its limit of size or time.
    * - `deleted`: the asked time begins before the lines that `node` still keeps.
    * - `tailed`: there are more lines than `tail` or `head` asked for. Only with `coverage`.
@@ -41,22 +40,13 @@ export interface LogLine {
 
 /** With `grep`, `until` or `head`, the call is a search: it yields the newest 10,000 matches, and `tail` counts over all tasks together. */
 export interface LogSearchOptions extends LogOptions {
-  /**
-   * Only lines that contain this text, of at most 256 characters. It is no regular expression.
-   * @since 0.5.0
-   */
+  /** Only lines that contain this text, of at most 256 characters. It is no regular expression. */
   readonly grep?: string | undefined
   /** `grep` matches upper and lower case alike. Default false. */
   readonly ignoreCase?: boolean | undefined
-  /**
-   * Leaves out newer lines. It does not go with `follow`.
-   * @since 0.5.0
-   */
+  /** Leaves out newer lines. It does not go with `follow`. */
   readonly until?: Date | undefined
-  /**
-   * The number of oldest lines to return. It does not go with `tail`, `follow` or `access`.
-   * @since 0.6.0
-   */
+  /** The number of oldest lines to return. It does not go with `tail`, `follow` or `access`. */
   readonly head?: number | undefined
   /** A match of `grep` brings the whole stack trace that it begins or is part of. Default false. */
   readonly traces?: boolean | undefined
@@ -101,7 +91,7 @@ export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
   readonly mark?: 'begin' | 'full' | 'late'
   /**
    * Lines up to these times may have been deleted, because of their age (`agedMs`) or to free disk space (`deletedMs`). They are
-   * sent at the end of the response in a second `begin` mark, which a leader of 0.5.0 ignores.
+   * sent at the end of the response in a second `begin` mark.
    */
   readonly agedMs?: number
   readonly deletedMs?: number
@@ -123,28 +113,6 @@ export const logMethods = {
     servedBy: 'leader',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 1,
     cursor: (request) => (request.follow ? new LogPosition(request) : undefined),
   }),
-}
-
-/**
- * Opens a log stream, and retries without `traces` and `coverage` if they are rejected, as in release 0.5.0. Those options only
- * add lines to a response.
- * @internal
- */
-export function fromAnyRelease<Line>(
-  request: LogRequest,
-  open: (request: LogRequest) => AsyncIterable<Line>,
-): AsyncIterable<Line> {
-  const { traces, coverage, ...older } = request
-  async function* tryBoth(): AsyncGenerator<Line> {
-    try {
-      yield* open(request)
-    } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) throw error
-      yield* open(older)
-    }
-  }
-  return traces || coverage ? tryBoth() : open(older)
 }

@@ -32,10 +32,7 @@ export interface Problem {
     | 'webhook'
   /** `critical`: clients fail or nothing can be changed, or one more failure leads to that. `warning`: it needs attention. */
   readonly severity: 'critical' | 'warning'
-  /**
-   * Set if clients fail now. A critical problem without it has only cost redundancy.
-   * @since 0.9.0
-   */
+  /** Set if clients fail now. A critical problem without it has only cost redundancy. */
   readonly outage?: boolean
   /** One line that names what is wrong, such as `web runs 0 of 3 tasks`. */
   readonly title: string
@@ -75,10 +72,7 @@ export interface ProblemList {
   readonly unchecked?: readonly string[]
   /** The time up to which the list is complete: now, unless it is stale. Absent if that is not known. */
   readonly asOf?: Date
-  /**
-   * Set if the list leaves out the nodes and the cluster itself. It names the namespace that it covers, or is `*` for all.
-   * @since 0.9.0
-   */
+  /** Set if the list leaves out the nodes and the cluster itself. It names the namespace that it covers, or is `*` for all. */
   readonly limitedTo?: string
 }
 
@@ -131,7 +125,7 @@ export type AlarmState = 'led' | 'raised' | 'ready' | 'none'
 const urlMessage = 'expected an http: or https: URL of at most 2,048 characters'
 const secretMessage = 'expected a text of 1 to 1,024 characters'
 const isWebUrl = (text: string): boolean => text.length <= 2_048 && /^https?:\/\/\S+$/i.test(text) && URL.canParse(text)
-const adminOnly = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
+const adminOnly = { access: 'operators', keyRole: 'clusterAdmin' } as const
 
 /** @internal */
 export const problemMethods = {
@@ -146,7 +140,6 @@ export const problemMethods = {
     stale: 'always',
     access: 'everybody',
     keyRole: 'viewer',
-    level: 5,
   }),
   'webhook.set': defineMethod({
     params: v.strictObject({
@@ -176,6 +169,5 @@ export const problemMethods = {
     stale: 'always',
     access: 'managers',
     keyRole: 'none',
-    level: 5,
   }),
 }

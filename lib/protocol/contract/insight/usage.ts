@@ -157,7 +157,7 @@ export interface Usage {
  * These reads work without a quorum, and are then marked as stale. Any peer or client may call them, but an access key needs at
  * least the role `viewer`. With `isList`, the leader serves one per event loop turn.
  */
-const reading = { effect: 'read', stale: 'marked', access: 'everybody', keyRole: 'viewer', level: 5, isList: true } as const
+const reading = { effect: 'read', stale: 'marked', access: 'everybody', keyRole: 'viewer', isList: true } as const
 const [service, stack, node] = [v.optional(ref), v.optional(ref), v.optional(ref)]
 
 /** @internal */

@@ -51,14 +51,10 @@ export function* piecesOf({ set, remove, ...rest }: Assignments): Generator<Assi
   yield { ...piece, rest }
 }
 
-/** Yields a message once its last piece has arrived. Managers before release 0.5.0 send whole messages, which pass unchanged. */
-export async function* joinPieces(stream: AsyncIterable<AssignmentPiece | Assignments>): AsyncGenerator<Assignments, void, void> {
+/** Yields a message once its last piece has arrived. */
+export async function* joinPieces(stream: AsyncIterable<AssignmentPiece>): AsyncGenerator<Assignments, void, void> {
   let [specs, set, remove]: [Spec[], AssignedTask[], string[]] = [[], [], []]
   for await (const piece of stream) {
-    if (!('specs' in piece)) {
-      yield piece
-      continue
-    }
     specs.push(...piece.specs)
     for (const task of piece.set) set.push({ ...task, spec: specs[task.spec] as Spec })
     remove.push(...piece.remove)

@@ -23,9 +23,7 @@ export const dialRequestSchema = v.object({
    */
   own: v.exactOptional(v.object({ isDiallable: v.boolean(), except: v.array(text) })),
   /** The leader's results, for the other managers. */
-  dials: v.exactOptional(
-    v.array(v.object({ from: text, to: text, address: text, fault, isInferred: v.exactOptional(v.literal(true)) })),
-  ),
+  dials: v.exactOptional(v.array(v.object({ from: text, to: text, address: text, fault }))),
 })
 
 /** One result for each target, in order. Null if the attempt was inconclusive. */

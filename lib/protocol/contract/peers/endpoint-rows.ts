@@ -21,7 +21,7 @@ import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { type InNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { NetworkRef } from '../../../model/traffic/network.js'
-import { hasOwnAddress } from '../../../model/traffic/port.js'
+import { hasOwnAddress, portNumberIn } from '../../../model/traffic/port.js'
 import type { AssignedTask, TaskReport } from './session.js'
 
 export const endpointTable = 'endpoints'
@@ -48,7 +48,7 @@ export interface EndpointRow extends InNamespace {
   readonly ports: readonly number[]
   /** `draining`: the task is stopping and gets no new connections. */
   readonly state: 'ready' | 'draining'
-  /** The task's last health probe failed. Earlier releases ignore this field, whereas they would refuse a new state. */
+  /** The task's last health probe failed. */
   readonly isFailing?: boolean
 }
 
@@ -133,7 +133,5 @@ export function hostOf(address: string): string {
 function portsOf({ spec, ownPorts }: AssignedTask): readonly number[] {
   const declared = hasOwnAddress(spec) ? (spec.ports ?? []).flatMap(({ published }) => published ?? []) : ownPorts
   if (declared !== undefined) return [...new Set(declared)].slice(0, portsMax)
-  const declaredPort = spec.env.PORT ?? ''
-  const number = /^\d{1,5}$/.test(declaredPort) ? Number(declaredPort) : 0
-  return number >= 1 && number <= 65_535 ? [number] : []
+  return [portNumberIn(spec.env.PORT) ?? []].flat()
 }

@@ -53,12 +53,9 @@ export interface JoinRequest extends KeyRequest, TokenClaim {
   readonly labels: Readonly<Record<string, string>>
   /** The node has no data directory, so it cannot return after its process exits. */
   readonly isEphemeral?: boolean | undefined
-  /**
-   * The node exists, and its certificate has expired. The record decides everything but the key.
-   * Managers before release 0.8.0 refuse this field by name.
-   */
+  /** The node exists, and its certificate has expired. The record decides everything but the key. */
   readonly isReturning?: boolean | undefined
-  /** The certificate of a returning node whose key is not on record. Managers before release 0.9.0 refuse this field by name. */
+  /** The certificate of a returning node whose key is not on record. */
   readonly certificate?: Uint8Array | undefined
 }
 

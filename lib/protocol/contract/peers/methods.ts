@@ -71,5 +71,7 @@ export const peerMethods: Readonly<Record<string, LinkMethod>> = {
   'machine.call': { scopes: managers },
   'raft.snapshot': { scopes: managers },
   'vote.acknowledged': { scopes: managers, lane: 'upkeep' },
+  'vote.process': { scopes: managers, lane: 'upkeep' },
+  'vote.settled': { scopes: managers, lane: 'upkeep' },
   'vote.stopping': { scopes: managers, lane: 'upkeep' },
 }

@@ -13,18 +13,18 @@ export type ProxyRequest =
   | { readonly type: 'challenge'; readonly host: string; readonly token: string; readonly answer: string }
   /** Asks whether the node listens on a port, for routes of that scheme or as a published port of `service`. */
   | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
-  /** Asks whether the proxy serves these routes on the ports that its node is meant to open. From feature level 8. */
+  /** Asks whether the proxy serves these routes on the ports that its node is meant to open. */
   | { readonly type: 'routes'; readonly services: readonly { readonly id: string; readonly digest: string }[] }
   /** Asks for the requests that the node has counted for canaries. */
   | { readonly type: 'canaries' }
   /**
    * Asks for how long these services, by id, have had no request and no open connection. Their present tasks then get no new
-   * client for `holdMs`; 0 ends that. Proxies before 0.6.0 ignore `holdMs`.
+   * client for `holdMs`; 0 ends that.
    */
   | { readonly type: 'idle'; readonly services: readonly string[]; readonly holdMs?: number }
   /** Asks for addresses on the node that lead to these tasks or services, by id. */
   | { readonly type: 'addresses'; readonly tasks: readonly string[] }
-  /** Asks whether a connection passes to a task on another node. Earlier releases give no response. */
+  /** Asks whether a connection passes to a task on another node. */
   | { readonly type: 'tunnel'; readonly task: string; readonly port: TaskPort }
   /** Asks whether a local task accepts connections. */
   | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }

@@ -48,7 +48,7 @@ export interface BeatResponse {
   readonly ledAgoMs?: number
   /**
    * Asks for an `ObservationReport` in the next heartbeat. `fresh`: the leader is waiting to confirm that a new task has stayed
-   * up, so ping the drivers now. From feature level 8.
+   * up, so ping the drivers now.
    */
   readonly observe?: 'fresh' | 'recent'
 }
@@ -109,7 +109,10 @@ export interface AssignedTask {
   readonly service: string
   readonly serviceName: string
   readonly slot: number
-  /** Tells apart tasks that share an id, because a manager went back to a snapshot. Absent before release 0.8.0. */
+  /**
+   * Tells apart tasks that share an id, because a manager went back to a snapshot. An assignment that a release before 0.8.0
+   * stored lacks it.
+   */
   readonly createdAtMs?: number | undefined
   readonly desired: DesiredState
   /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
@@ -150,7 +153,7 @@ export interface Assignments {
   readonly appliesTo: number
   readonly resultsIn: number
   readonly set: readonly AssignedTask[]
-  /** In a `complete` message: replace a task that differs from its assignment. Older managers send neither this nor `labelled`. */
+  /** In a `complete` message: replace a task that differs from its assignment. */
   readonly checksSpecs?: true
   /** Task ids to stop and forget. */
   readonly remove: readonly string[]
@@ -172,7 +175,7 @@ export interface Assignments {
   readonly budgets?: readonly ServiceBudget[]
   /** Which stopped containers to keep. A `complete` message has the entries of all services. */
   readonly retention?: RetentionUpdate
-  /** In a `complete` message from level 7 on: the ids of all namespaces. The worker deletes the logs of any other. */
+  /** In a `complete` message: the ids of all namespaces. The worker deletes the logs of any other. */
   readonly namespaces?: readonly string[]
   /** Ids of namespaces that were removed since the last message. */
   readonly dropNamespaces?: readonly string[]

@@ -23,14 +23,13 @@ const text = v.pipe(v.string(), v.excludes('\0'))
 
 const command = v.pipe(v.array(text), v.nonEmpty('expected a command'), v.maxLength(1024))
 
-/** Nodes of a release before feature level 5 would ignore these, so the leader refuses them for such a node. */
 const settings = {
   env: v.exactOptional(v.record(v.pipe(v.string(), v.regex(/^[^=\0]+$/, 'expected the name of a variable')), text)),
   workingDir: v.exactOptional(v.pipe(text, v.startsWith('/', 'expected an absolute path'))),
   user: v.exactOptional(v.pipe(text, v.nonEmpty(), v.maxLength(255))),
 }
 
-/** From level 7. See `ExecOptions`. */
+/** See `ExecOptions`. */
 const backupKey = v.exactOptional(v.pipe(id, v.hexadecimal()))
 
 const path = v.pipe(text, v.startsWith('/', 'expected an absolute path'), v.maxLength(4096))
@@ -50,7 +49,7 @@ export const taskRequestSchema = v.variant('type', [
   // Null ends the input.
   v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
   v.object({ type: v.literal('stats') }),
-  // From feature level 8. `read` and `write` transfer an archive in `output` and `input` messages.
+  // `read` and `write` transfer an archive in `output` and `input` messages.
   v.object({ type: v.literal('attach'), id, hasInput: v.boolean() }),
   v.object({ type: v.literal('stat'), path }),
   v.object({ type: v.literal('read'), id, from: path }),

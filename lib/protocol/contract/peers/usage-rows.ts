@@ -1,6 +1,6 @@
 /**
  * The formats and validation of usage metrics: the records (rows) in which each node gossips its usage per service, and the
- * details that a manager fetches on demand. Earlier releases ignore both gossip tables.
+ * details that a manager fetches on demand.
  */
 
 import {
@@ -50,7 +50,7 @@ export type UsageRequest =
       readonly type: 'hour'
       readonly services: readonly string[]
       readonly node?: string | undefined
-      /** Adds the removed services that match. `owner` is a namespace's id, or `default`. Managers before 0.7.0 ignore it. */
+      /** Adds the removed services that match. `owner` is a namespace's id, or `default`. */
       readonly removed?: { readonly owner?: string | undefined; readonly stack?: string | undefined } | undefined
     }
 

@@ -39,11 +39,11 @@ export interface TaskStatusRow extends TaskStatus {
 /** Nodes report their load at least this often, so that readers can detect a stale report. */
 export const loadPeriodMs = 60_000
 
-/** Health data that an operator checks before stopping a peer. Release 0.1.0 neither sends nor reads it. */
+/** Health data that an operator checks before stopping a peer. */
 export interface OwnHealth {
   /** Free bytes on the data directory's disk. Absent without a directory, or if the system does not report it. */
   readonly diskFreeBytes?: number
-  /** Free bytes on the fullest disk of the container engine. Absent before release 0.10.0, as is `liveRestore`. */
+  /** Free bytes on the fullest disk of the container engine. */
   readonly engineDiskFreeBytes?: number
   readonly liveRestore?: boolean
   /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
@@ -54,13 +54,13 @@ export interface OwnHealth {
   readonly datagrams?: boolean
   /** When the node's certificate expires, in milliseconds since 1970. */
   readonly certificateEndsMs?: number
-  /** Absent if they are not known, as before release 0.6.0. */
+  /** Absent if they are not known. */
   readonly closedPorts?: readonly ClosedPort[]
-  /** Absent if there are none, and before release 0.8.0. */
+  /** Absent if there are none. */
   readonly untrustedProxies?: readonly UntrustedProxy[]
   /** True if skein's files were replaced since the peer started. */
   readonly isReplaced?: boolean
-  /** The Node.js version, and below it the MTUs of the host's default route and its Docker bridges. Absent before release 0.7.0. */
+  /** The Node.js version, and below it the MTUs of the host's default route and its Docker bridges. */
   readonly nodeVersion?: string
   readonly mtu?: { readonly host: number; readonly containers: number }
 }
@@ -79,9 +79,9 @@ export interface LoadRow extends OwnHealth {
   readonly tasks: number
   /** How late the process's timers are, a moving average in milliseconds. */
   readonly lagMs: number
-  /** The mean event loop lag of the last 30 s, ignoring isolated stalls. Absent before release 0.7.0. */
+  /** The mean event loop lag of the last 30 s, ignoring isolated stalls. */
   readonly sustainedLagMs?: number
-  /** The node's own clock when it wrote this row, in milliseconds since 1970. Absent: release 0.1.0. */
+  /** The node's own clock when it wrote this row, in milliseconds since 1970. */
   readonly wallMs?: number
   /** Set in the last report of a peer that exits because a disk write has failed. */
   readonly diskError?: string

@@ -3,8 +3,8 @@
  * `web.2`), and passes to the slot's next container on this engine. Volumes are found by their labels, so they survive a restart
  * of the peer.
  *
- * From feature level 8, the leader chooses these volumes, and anonymous ones too, and retires them: it keeps unused ones for a
- * while. Below it, the node chooses, and the leader removes them with the slot.
+ * The leader chooses these volumes, and anonymous ones too, and retires them: it keeps unused ones for a
+ * while. An ephemeral node chooses them itself, and the leader removes them with the slot.
  */
 
 import type Dockerode from 'dockerode'

@@ -36,10 +36,7 @@ export interface RootLook {
   readonly identity: string
   /** The owner, permissions and kind of contents of its top directory or file. */
   readonly top?: Top
-  /**
-   * The size of a directory's file system.
-   * @since 0.7.0
-   */
+  /** The size of a directory's file system. */
   readonly diskBytes?: number
 }
 

@@ -70,7 +70,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'port: expected a name, or a number from 1 to 65535', { option: 'port' })
     const service = this.#findService(name)
     if (service === undefined)
-      throw new SkeinError('ERR_SKEIN_NOT_FOUND', `this node knows no service ${name} with ports or an image`, {
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', `this node knows no service ${name} with ports, PORT or an image`, {
         kind: 'service',
         ref: name,
       })
@@ -104,13 +104,15 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
   /** Undefined if the host is not a service. A URL without a port arrives as 80, and means the service's main port. */
   #connect(host: string, number: number): Promise<Socket> | undefined {
     const service = this.#findService(host)
-    if (service !== undefined) {
+    // The proxy connects to no other port of a service that has only `PORT`.
+    if (service !== undefined && (service.envPort === undefined || number === 80 || number === service.envPort)) {
       const isMain = number === 80 && !service.ports.some(({ target }) => target === 80)
       const port = (isMain ? portByName(service, undefined) : undefined) ?? portByNumber(service, 'tcp', number)
       return this.pool.take(destinationAt(service, port), service.wakeTimeoutMs)
     }
     const listed = this.#deps.listed(host)
-    return listed.length === 0 ? undefined : connectToAny(this.#eligible(listed).flatMap((each) => addressOf(each, number) ?? []))
+    if (listed.length === 0 && service === undefined) return undefined
+    return connectToAny(this.#eligible(listed).flatMap((each) => addressOf(each, number) ?? []))
   }
 
   /** The eligible endpoints, rotated to begin at a random one. */
@@ -131,7 +133,7 @@ function addressOf({ announced, host, ports }: Endpoint, number: number): HostPo
 }
 
 /** For a task whose gossip this node does not receive, because it runs no task on the same network. */
-function endpointOf({ id: service, name, networks, ports }: CatalogService, task: CatalogTask): Endpoint {
+function endpointOf({ id: service, name, networks, ports, envPort }: CatalogService, task: CatalogTask): Endpoint {
   const slot = parseTaskId(task.id)?.slot ?? 0
   const published = ports.filter((port) => port.published !== undefined)
   return {
@@ -143,7 +145,7 @@ function endpointOf({ id: service, name, networks, ports }: CatalogService, task
     node: task.node,
     networks: networks.map((network) => network.name).sort(),
     host: parseHostPort(task.address)?.host ?? '',
-    ports: task.ports ?? [],
+    ports: task.ports ?? (envPort === undefined ? [] : [envPort]),
     ...(published.length > 0 && { published }),
     state: 'ready',
     eligible: true,

@@ -13,7 +13,7 @@ import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import { type CatalogService, type CatalogUpdate, isPublic } from '../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../model/traffic/closed-port.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
-import { defaultDrainMs, hasOwnAddress, isReachable } from '../../../model/traffic/port.js'
+import { defaultDrainMs, envPortOf, hasOwnAddress, isReachable, type TaskPort } from '../../../model/traffic/port.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { ProxyRequest, ProxyResponse } from '../../../protocol/contract/peers/proxy.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
@@ -158,7 +158,7 @@ export class Ingress implements TaskTraffic {
   open(task: AssignedTask, unit: Unit): void {
     this.names.hold(task)
     if (isContainer(task.spec) && this.#deps.dir !== undefined) SocketDir.prepare(this.#deps.dir)
-    if (!isReachable(task.spec)) return
+    if (!isReachable(task.spec) && envPortOf(task.spec) === undefined) return
     this.#ports.claim(task)
     const local = { ...localTaskOf(task, unit), drainMs: this.catalog.service(task.service)?.drainMs }
     this.#tasks.set(task.id, local)
@@ -367,7 +367,9 @@ function localTaskOf(
   unit: Pick<Unit, 'host' | 'forwardedPorts' | 'pid'>,
 ): LocalTask {
   const isIsolated = hasOwnAddress(spec)
-  const ports = (spec.ports ?? []).map((port, index) => {
+  const target = envPortOf(spec)
+  const declared: readonly TaskPort[] = target === undefined ? (spec.ports ?? []) : [{ protocol: 'tcp', target }]
+  const ports = declared.map((port, index) => {
     const own = ownPorts[index] ?? port.target ?? 0
     const forwarded = unit.forwardedPorts?.[`${own}/${port.protocol}`]
     const at = { host: forwarded === undefined ? (unit.host ?? '127.0.0.1') : '127.0.0.1', port: forwarded ?? own }

@@ -33,7 +33,6 @@ import { handleLeaderRequest } from './http/leader-requests.js'
 import { passwordChecks } from './http/options/password-checks.js'
 import { ProxyWatch } from './http/proxy-watch.js'
 import { type AccessRecords, RequestTrace } from './http/request-trace.js'
-import { loadParser } from './http/upstream/with-undici.js'
 import { PortListeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { LoopbackPorts } from './loopback-ports.js'
@@ -219,10 +218,7 @@ export class NodeProxy {
     await closed
   }
 
-  /**
-   * The peer's liveness check: any response shows that the proxy is not frozen. Returns the closed ports, which the proxy of an
-   * earlier release does not report.
-   */
+  /** The peer's liveness check: any response shows that the proxy is not frozen. Returns the closed ports. */
   ping(): readonly ClosedPort[] | undefined {
     return closedPortsOf(this.#context.listeners.shared(), this.#http.ports.http, this.#http.unopened())
   }
@@ -280,7 +276,6 @@ export class NodeProxy {
    */
   prepareToOutlive(): void {
     this.#isPersistent = true
-    loadParser()
     this.#refresh()
   }
 
@@ -467,10 +462,9 @@ export class NodeProxy {
   #tunnelUser(node: string): TunnelUser {
     const { catalog, local, passages, counters } = this.#context
     return {
-      // An older node does not send `carries`. Assume an HTTP request, which a drain never cuts short. An unhealthy task is
-      // connected only if the other node has no better one (`isLastResort`), or the client is a task of the same service
-      // (`isSibling`).
-      serve: ({ task, port, isLastResort, isSibling, carries = 'http' }, stream, accept) => {
+      // An unhealthy task is connected only if the other node has no better one (`isLastResort`), or the client is a task of the
+      // same service (`isSibling`).
+      serve: ({ task, port, isLastResort, isSibling, carries }, stream, accept) => {
         const service = catalog.service(local.all.get(task)?.service ?? '')
         if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service, isTunnelled: true })
         try {

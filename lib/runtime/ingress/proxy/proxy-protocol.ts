@@ -1,7 +1,9 @@
 /** Reads and writes the header of HAProxy's PROXY protocol, versions 1 and 2. Pure. */
-import { isIP, isIPv4, SocketAddress } from 'node:net'
+import { isIP, isIPv4 } from 'node:net'
+import ipaddr from 'ipaddr.js'
 import type { HostPort } from '../../../base/host-port.js'
 import type { Port } from '../../../model/traffic/port.js'
+import { parseIPv6 } from './ipv6.js'
 import { beginsWith } from './peek.js'
 
 export interface ConnectionAddresses {
@@ -78,20 +80,16 @@ export function plainAddress(address: string): string {
 }
 
 function addressOf(bytes: Buffer): string {
-  if (bytes.length === 4) return bytes.join('.')
-  return plainAddress(new SocketAddress({ address: bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:'), family: 'ipv6' }).address)
+  return ipaddr.process(ipaddr.fromByteArray([...bytes]).toString()).toString()
 }
 
 /** In hexadecimal groups only, and without a zone. */
 function asIPv6(host: string): string {
-  return new URL(`http://[${isIPv4(host) ? `::ffff:${host}` : host.replace(/%.*/, '')}]`).hostname.slice(1, -1)
+  return parseIPv6(isIPv4(host) ? `::ffff:${host}` : host).toRFC5952String()
 }
 
 function bytesOf(host: string): Buffer {
-  if (isIPv4(host)) return Buffer.from(host.split('.').map(Number))
-  const [before = [], after = []] = host.split('::').map((part) => part.split(':').filter(Boolean))
-  const groups = [...before, ...Array<string>(8 - before.length - after.length).fill('0'), ...after]
-  return Buffer.concat(groups.map((group) => word(Number.parseInt(group, 16))))
+  return Buffer.from(ipaddr.parse(host).toByteArray())
 }
 
 function word(value: number): Buffer {

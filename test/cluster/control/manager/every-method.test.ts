@@ -41,7 +41,10 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],
-  [/^(namespaces\.check|stacks\.(survey|unnamedVolumes|memory|prepareImages|down|move|openFiles|feedFiles))$/, [deployer, admin]],
+  [
+    /^(namespaces\.check|stacks\.(survey|unnamedVolumes|memory|prepareImages|recordBuild|down|move|openFiles|feedFiles))$/,
+    [deployer, admin],
+  ],
   [/^(usage\.\w+|backups\.status)$/, [viewer, deployer, admin]],
   [/^caches\.status$/, keyRoles],
   [/^cache\.batch$/, [coordinator, deployer, admin]],

@@ -1,6 +1,6 @@
 /**
- * Tests what the CLI prints for rollbacks and drain plans, and what a rollback does to a route's access rule (a "guard"). An
- * automatic rollback keeps the rule. A manual one removes it with a warning.
+ * Tests what the CLI prints for rollbacks and drain plans, and what a rollback does to a route's access rule (a "guard"). Only
+ * `--revert-access-rules` removes it, with a warning.
  */
 import '../../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
@@ -32,8 +32,8 @@ t.test('each rollback of a service prints its changes, without secret values', a
   await services.create({ name: 'web', task: { command: server }, routes: [{ host: 'web.test' }] }, { wait: true })
   await skein(`service update web --env-add V=hush ${accessRuleFlags('web.test')},request-header=Key:hush`)
   const warning = 'web: the guard allow comes off route web.test/'
-  t.strictSame((await services.versions('web', { changes: true }))[1]?.warningsOnRollback, [warning])
-  const { out, err } = await skein('service rollback web --format json')
+  t.strictSame((await services.versions('web', { changes: true }))[1]?.warningsOnRollback, undefined)
+  const { out, err } = await skein('service rollback web --revert-access-rules --format json')
   for (const text of ['- env V', 'route ', `warning: ${warning}`]) t.match(err, text)
   t.notMatch(err, 'hush')
   t.strictSame(JSON.parse(out).rollout.warnings, [warning])
@@ -49,22 +49,25 @@ t.test('each rollback of a service prints its changes, without secret values', a
   t.match(await skein('rollout abort web'), { code: 0, err: /- env V.*canary-promote/s })
 })
 
-t.test(
-  'a failed stack deploy keeps an access rule that was added later, and stack rollback removes it with a warning',
-  async (t) => {
-    const deploy = (V: string) => {
-      const web = { command: server, environment: { V }, 'x-skein-routes': [{ host: 'shop.test' }] }
-      writeFileSync(join(dir, 'stack.yaml'), JSON.stringify({ services: { web } }))
-      return skein(`stack deploy -c ${join(dir, 'stack.yaml')} shop`)
-    }
-    t.match(await deploy('good'), { code: 0 })
-    await skein(`service update shop_web ${accessRuleFlags('shop.test')}`)
-    t.match(await deploy('bad'), { code: 3, err: /shop_web returns to version 1\n~ env V/ })
-    t.strictSame(await allowOf('shop_web'), allow)
-    t.match(await skein('stack rollback shop'), { code: 0, err: /guard allow comes off route shop.test.*shop_web: . route/s })
-    t.equal(await allowOf('shop_web'), undefined)
-  },
-)
+t.test('a stack keeps an access rule that was added later, unless a deploy or rollback is told to revert it', async (t) => {
+  const deploy = (V: string, flags = '') => {
+    const web = { command: server, environment: { V }, 'x-skein-routes': [{ host: 'shop.test' }] }
+    writeFileSync(join(dir, 'stack.yaml'), JSON.stringify({ services: { web } }))
+    return skein(`stack deploy -c ${join(dir, 'stack.yaml')} shop${flags}`)
+  }
+  t.match(await deploy('good'), { code: 0 })
+  await skein(`service update shop_web ${accessRuleFlags('shop.test')}`)
+  t.match(await deploy('bad'), { err: /allow of route shop.test.*--revert-access-rules.*nothing was changed/ })
+  t.match(await deploy('bad', ' --revert-access-rules'), { code: 3, err: /shop_web returns to version 1\n~ env V/ })
+  t.strictSame(await allowOf('shop_web'), allow)
+  t.match(await skein('stack rollback shop'), { code: 0 })
+  t.strictSame(await allowOf('shop_web'), allow)
+  t.match(await skein('stack rollback shop --revert-access-rules'), {
+    code: 0,
+    err: /guard allow comes off route shop.test.*shop_web: . route/s,
+  })
+  t.equal(await allowOf('shop_web'), undefined)
+})
 
 t.test("a drain's plan has a line for each step", async (t) => {
   const node = (await skein('node ls --quiet')).out.trim()

@@ -1,22 +1,15 @@
 /**
- * Tests the shared cache and large pub/sub messages over real sockets: with the CLI, metrics and an upgrade. `thread: true` runs
- * skein in a worker thread. `ReleaseYard` runs peers of an older release, or of this build (`this`).
- *
- * The feature level numbers the set of features that all managers support, and rises after an upgrade. `level.hold()` keeps it
- * from rising until `level.release()`.
+ * Tests the shared cache and large pub/sub messages over real sockets, with the CLI and metrics. `thread: true` runs skein in a
+ * worker thread.
  */
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { silentLogger } from '../../../../lib/base/logger.js'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { createCache } from '../../../../lib/features/cache/index.js'
 import { connect } from '../../../../lib/index.js'
-import { lacksRelease } from '../../../support/earlier-releases.js'
-import { ReleaseYard } from '../../releases.js'
-import { eventually, startPeer } from '../../support.js'
+import { startPeer } from '../../support.js'
 
 const main = fileURLToPath(new URL('../../../../npm/cli.js', import.meta.url))
 const longTimeout = { deadlineMs: 30_000 }
@@ -54,44 +47,3 @@ t.test('a peer and a client with threads share a cache, which an operator sees a
   await client.stop()
   t.equal(await last, true, 'a stop lets calls finish')
 })
-
-t.test(
-  'below feature level 8, the cache stores nothing and large messages are rejected',
-  { skip: lacksRelease('0.7.0') },
-  async (t) => {
-    const yard = new ReleaseYard('0.7.0')
-    t.teardown(() => yard.close())
-    const old = await yard.start('0.7.0', 'm1', '--invite')
-    const warnings: unknown[] = []
-    const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
-    const client = await connect(old.ready.invite?.manager ?? '', { logger })
-    t.teardown(() => client.stop())
-    const worker = await startPeer(t, { join: await client.invite('worker') })
-    await client.level.hold()
-    const cache = createCache(client, 'c')
-    const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /^a message over 64 KiB: .*level 8/ }
-    const check = async (): Promise<void> => {
-      const calls = [
-        cache.set('k', 1),
-        cache.get('k', longTimeout),
-        cache.delete('k'),
-        cache.getOrSet('k', () => 2),
-        cache.clear(),
-      ]
-      t.strictSame(await Promise.all(calls), [false, undefined, false, 2, undefined])
-      using messages = worker.subscribe('news')
-      await messages.ready
-      await Promise.all([t.rejects(client.broadcast('news', large), rejection), client.broadcast('news', 'small')])
-      t.equal((await messages[Symbol.asyncIterator]().next()).value, 'small')
-    }
-    await check()
-    await old.end('SIGTERM')
-    await yard.start('this', 'm1')
-    await check()
-    await t.rejects(client.caches.configure({ cacheBytes: 2 ** 22 }), { message: /^cache.configure: .*level 8/ })
-    t.strictSame(warnings, ['the cache stores nothing until all managers are upgraded'])
-    await client.level.release()
-    await eventually('the feature level rises', async () => (await client.clusterStatus()).level === releaseLevel)
-    t.strictSame([await cache.set('k', 1), await cache.get('k', longTimeout)], [true, 1])
-  },
-)

@@ -10,6 +10,7 @@ import t from 'tap'
 import { Agent, fetch } from 'undici'
 import { WebSocket } from 'ws'
 import { createQueue } from '../../../../lib/features/queues/index.js'
+import type { Plan } from '../../../../lib/features/web/dashboard/protocol.js'
 import { connect, createPeer, serveDashboard } from '../../../../lib/index.js'
 import { selfSigned } from '../../../support/self-signed.js'
 import { dir, invite, manager, skein, task, worker } from './dashboard-site.js'
@@ -100,7 +101,7 @@ t.test('a session has the identity and permissions of its access key, even on a 
   t.notMatch(seen, web.id)
   t.equal((await ann.get(`service/${web.id}`)).status, 404)
   t.equal(await ann.perform({ verb: 'scale', target: web.id, replicas: 0 }), 404)
-  t.equal(await ann.perform({ verb: 'drain', target: 'w1' }), 403)
+  t.equal(await ann.perform({ verb: 'drain', target: 'w1', version: 1 }), 403)
   t.equal((await ann.get('drain/w1')).status, 403)
 
   const terminal = ann.terminal(cartTask)
@@ -203,7 +204,7 @@ t.test('sign-in links of a namespaced dashboard are confined to that namespace, 
     t.strictSame(await Promise.all(reads.map(async (path) => (await link.get(path)).status)), [200, 404, 403, 403, 403, 403])
     const actions = [
       { verb: 'restart', target: web.id },
-      { verb: 'rollbackStack', target: 'app', to: 1 },
+      { verb: 'rollbackStack', target: 'app', to: 1, version: 1 },
       { verb: 'activate', target: 'w1' },
     ]
     t.strictSame(await Promise.all(actions.map(link.perform)), [404, 403, 403])
@@ -215,6 +216,46 @@ t.test('sign-in links of a namespaced dashboard are confined to that namespace, 
     t.notMatch(seen, web.id)
   }
   t.equal(await command.end('SIGTERM'), 0)
+})
+
+t.test('a rollback or a drain is refused unless it carries the version of the present plan', async (t) => {
+  const url = manager.dashboard!.link({ operate: true })
+  const link = await openSession(url, url.split('=')[1]!)
+  const deploy = (code: string, more = {}) => {
+    const service = { command: ['sh', '-c', `exec sleep 170 # ${code}`], deploy: { update_config: { monitor: '50ms' } } }
+    const services = { app: service, ...more }
+    return manager.stacks.deploy({ name: 'planned', text: JSON.stringify({ services }) }, { prune: true })
+  }
+  const planOf = async (path: string): Promise<Plan> => (await (await link.get(path)).json()) as Plan
+  await deploy('one', { seed: { command: ['true'], deploy: { mode: 'replicated-job' } } })
+  await deploy('two')
+  const { id } = await manager.services.get('planned_app')
+  t.match((await planOf('stackRollback/planned?to=1')).lines[0], { tone: 'warn', text: /planned_seed does not run again/ })
+  for (const [path, action] of [
+    [`rollback/${id}?to=1`, { verb: 'rollback', target: id, to: 1 }],
+    ['stackRollback/planned?to=1', { verb: 'rollbackStack', target: 'planned', to: 1 }],
+  ] as const) {
+    const { version } = await planOf(path)
+    await deploy(action.verb)
+    t.equal(await link.perform({ ...action, version }), 409)
+    t.equal(await link.perform(action), 400)
+    t.match((await manager.services.get(id)).spec.task.command?.[2], `# ${action.verb}`)
+    t.equal(await link.perform({ ...action, version: (await planOf(path)).version }), 200)
+    await manager.services.wait([await manager.services.get(id)])
+  }
+  await manager.stacks.follow('planned')
+  t.match((await manager.services.get(id)).spec.task.command?.[2], '# one')
+  await manager.stacks.remove('planned')
+
+  const [drain, { version }] = [{ verb: 'drain', target: 'w1' }, await planOf('drain/w1')]
+  const pinned = { name: 'pinned', task, placement: { constraints: [`node.id == ${(await manager.nodes.get('w1')).id}`] } }
+  await manager.services.create({ ...pinned, update: { monitorMs: 50 } }, { wait: true })
+  t.equal(await link.perform({ ...drain, version }), 409)
+  t.equal((await manager.nodes.get('w1')).availability, 'active')
+  await manager.services.remove('pinned')
+  await manager.services.wait([await manager.services.get('web')])
+  t.equal(await link.perform({ ...drain, version: (await planOf('drain/w1')).version }), 200)
+  t.equal((await manager.nodes.activate('w1')).availability, 'active')
 })
 
 t.test('skein dashboard serves TLS, and --read-only also applies to access keys', async (t) => {

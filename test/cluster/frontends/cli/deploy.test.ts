@@ -1,12 +1,12 @@
 /**
- * Tests `skein deploy`, `stack deploy` and `stack config`, also on clusters with an older feature level (the set of features that
- * all managers support). `run` executes the CLI in this process against the fake cluster in `deps.state`, and returns the exit
- * code.
+ * Tests `skein deploy`, `stack deploy` and `stack config`. `run` executes the CLI in this process against the fake cluster in
+ * `deps.state`, and returns the exit code.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { fakeNode, fakeTask } from '../../../unit/frontends/cli/fake-cluster.js'
+import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
+import { fakeCluster, fakeNode, fakeTask } from '../../../unit/frontends/cli/fake-cluster.js'
 import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
 const files = {
@@ -71,71 +71,24 @@ for (const kind of ['secret', 'config'] as const) {
   })
 }
 
-t.test('below level 3, a process deploys without the newer keys and a container changes nothing', async (t) => {
-  const cwd = t.testdir({ old: 'services: {web: {command: x, healthcheck: {test: ok}}}', new: 'services: {db: {image: db}}' })
-  const deps = fakeDeps({ cwd })
+t.test("a field that the cluster's feature level lacks stops the deploy before anything is changed", async (t) => {
+  const deps = fakeDeps()
   deps.state.nodes = [fakeNode('m1')]
-  t.strictSame([await run(deps, 'stack deploy -c old s'), await run(deps, 'stack deploy -c new s')], [0, 1])
-  t.strictSame(
-    deps.state.services.map(({ spec }) => spec.task),
-    [{ command: ['x'] }],
-  )
-  t.match(deps.err(), /s_web is deployed without healthcheck.*s_db needs feature level 3/s)
-})
-
-t.test('below level 5, a file with tmpfs options or a CDI name deploys as in release 0.4.0', async (t) => {
-  const file = 'services: {gpu: {image: a, tmpfs: ["/x:exec,size=1m"], devices: [example.com/gpu=all]}}'
-  const deps = fakeDeps({ cwd: t.testdir({ file }) })
-  deps.state.status = { ...deps.state.status, level: 4 }
-  deps.state.nodes = [fakeNode('m1')]
-  t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())
-  const { mounts, container } = deps.state.services[0]?.spec.task ?? {}
-  t.strictSame(mounts, [{ type: 'tmpfs', target: '/x', sizeBytes: 2 ** 20 }])
-  t.strictSame([container?.devices, container?.cdiDevices], [[], undefined])
-  t.match(deps.err(), /s_gpu is deployed without the tmpfs options exec of \/x, the CDI devices \S+ that needs feature level 5/)
-})
-
-t.test("below level 5, Traefik's labels give the routes of release 0.4.0", async (t) => {
-  const labelled = (host: string, middleware: string) => {
-    const labels = [`routers.r.rule=Host("${host}")`, 'routers.r.middlewares=m', `middlewares.m.${middleware}`]
-    return { command: 'x', deploy: { labels: labels.map((each) => `traefik.http.${each}`) } }
-  }
-  const services = { open: labelled('a.test', 'compress=true'), shut: labelled('b.test', 'ipallowlist.sourcerange=::1') }
-  const own = { services: { open: { ...services.open, 'x-skein-routes': [{ compress: true }] } } }
-  const deps = fakeDeps({ cwd: t.testdir({ file: JSON.stringify({ services }), own: JSON.stringify(own) }) })
-  deps.state.status = { ...deps.state.status, level: 4 }
-  deps.state.nodes = [fakeNode('m1')]
-  t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())
-  const routes = Object.fromEntries(deps.state.services.map(({ name, spec }) => [name, spec.routes]))
-  t.strictSame(routes, { s_open: [{ host: 'a.test' }], s_shut: undefined })
-  t.match(
-    deps.err(),
-    /s_open is deployed without the route options compress: that needs feature level 5.*s_shut is deployed without routes/s,
-  )
-  t.equal(await run(deps, 'stack deploy -c own s'), 1, 'an option in x-skein-routes is never dropped')
-})
-
-t.test("at level 5, Traefik's ratelimit gives no routes, and takes none away", async (t) => {
-  const file = (middleware: string) => {
-    const labels = ['routers.r.rule=Host("a.test")', 'routers.r.middlewares=m', `middlewares.m.${middleware}`]
-    return JSON.stringify({
-      services: { web: { image: 'a', tmpfs: ['/x:exec'], deploy: { labels: labels.map((each) => `traefik.http.${each}`) } } },
-    })
-  }
-  const deps = fakeDeps({ cwd: t.testdir({ limited: file('ratelimit.average=1'), open: file('compress=true') }) })
-  deps.state.status = { ...deps.state.status, level: 5 }
-  deps.state.nodes = [fakeNode('m1')]
-  t.equal(await run(deps, 'stack deploy -c limited s'), 0, deps.err())
-  t.match(deps.state.services[0]?.spec, { routes: undefined, task: { mounts: [{ options: ['exec'] }] } })
-  t.same([await run(deps, 'stack deploy -c open s'), await run(deps, 'stack deploy -c limited s')], [0, 1])
-  t.match(deps.err(), /without routes.*rateLimit: that needs feature level 6.*because of routes.rateLimit; nothing was changed/s)
+  const { stacks } = fakeCluster(deps.state, deps.clock)
+  const loaded = await loadStack('file', { stack: 's', cwd: t.testdir({ file: 'services: {web: {command: x}}' }) })
+  // A field that the table of spec fields does not list counts as new in this release.
+  const services = loaded.services.map((spec) => ({ ...spec, future: true }))
+  await t.rejects(stacks.deploy({ loaded: { ...loaded, services } }), {
+    message: /^s_web needs feature level \d+, and the cluster is at level 10 .* because of future; nothing was changed$/,
+    detail: { reason: 'upgrade-required' },
+  })
+  t.strictSame(deps.state.services, [])
 })
 
 t.test('a deploy warns of the service names that a node cannot resolve', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'
   const deps = fakeDeps({ cwd: t.testdir({ file }) })
-  deps.state.status = { ...deps.state.status, level: 3 }
   deps.state.nodes = [fakeNode('m1'), fakeNode('m2')]
   deps.state.tasks = [fakeTask('s_web', 1), fakeTask('s_web', 2, { nodeName: 'm2' }), fakeTask('s_db', 1), fakeTask('s_alone', 1)]
   t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())

@@ -5,6 +5,7 @@
  * `run` executes the CLI in this process against the fake cluster in `deps.state`, and returns the exit code.
  */
 import t from 'tap'
+import { SkeinError } from '../../../../lib/base/errors.js'
 import type { DoctorContext } from '../../../../lib/features/problems/doctor/findings.js'
 import { findSafety } from '../../../../lib/features/problems/doctor/safety.js'
 import { hostThresholds } from '../../../../lib/model/nodes/host-measures.js'
@@ -17,7 +18,7 @@ import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-d
 
 const dayMs = 86_400_000
 const mebibyte = 1024 ** 2
-const release = { version: '0.2.0', level: 2 }
+const release = { version: '0.11.0', level: 11 }
 
 function healthyLoad(more: Partial<NodeLoad> = {}): NodeLoad {
   const machine = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1, diskFreeBytes: 50 * 1024 * mebibyte }
@@ -27,12 +28,12 @@ function healthyLoad(more: Partial<NodeLoad> = {}): NodeLoad {
 function nodeOf(name: string, more: Partial<Node> = {}): Node {
   const node = fakeNode(name, { load: healthyLoad({ ...(name.startsWith('m') && { syncMs: 3 }) }) })
   const { description = node.description, ...rest } = more
-  return { ...node, description: description && { software: release, ...description }, ...rest }
+  return { ...node, description: description && { ...description, software: more.description?.software ?? release }, ...rest }
 }
 
 const [m1, m2, m3] = [nodeOf('m1', { leader: true, raft: 'leader' }), nodeOf('m2'), nodeOf('m3')]
 const w1 = nodeOf('w1', { role: 'worker', raft: undefined })
-const firstRelease = { ...fakeNode('old').description, software: { version: '0.1.0', level: 1 } } as Node['description']
+const lastRelease = { ...fakeNode('old').description, software: { version: '0.10.0', level: 10 } } as Node['description']
 const minimalLoad: NodeLoad = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1 }
 
 /**
@@ -45,7 +46,7 @@ function contextWith(nodes: readonly Node[], more: Partial<DoctorContext> = {}, 
   const quorum = { voters, reachable, mayLose: 0 }
   const { authority } = state
   return {
-    status: { ...state.status, level: 2, quorum },
+    status: { ...state.status, level: 11, quorum },
     nodes,
     isStale: false,
     authority,
@@ -97,6 +98,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
     ['another one is to stop', contextWith([m1, m2, { ...m3, ...down }], { next: m2.id }, 2), 'quorum', 'stop', /bring back m3/],
     ['a worker is to stop', contextWith([m1, w1], { next: w1.id }, 1, 1), 'quorum', 'fine', /1 of 1/],
     ['the only manager is to stop', contextWith([m1, w1], {}, 1, 1), 'quorum', 'stop', /promote nodes until three managers vote/],
+    ['a standby can take the only vote', contextWith([m1, { ...m2, raft: 'learner' }], {}, 1, 1), 'quorum', 'fine', /1 of 1/],
     [
       'one manager cannot vote yet',
       contextWith([m1, m2, { ...m3, raft: 'learner' }], {}, 2, 2),
@@ -121,27 +123,20 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       'watch',
       /w1 is yet to report: try again/,
     ],
-    [
-      'one of release 0.1.0',
-      contextWith([m1, m2, m3, { ...w1, description: firstRelease, load: minimalLoad }]),
-      'nodes',
-      'watch',
-      /w1 is on a release .* manually/,
-    ],
-    ['one release', contextWith(all), 'releases', 'fine', /^all run 0.2.0, level 2$/],
+    ['one release', contextWith(all), 'releases', 'fine', /^all run 0.11.0, level 11$/],
     [
       'two releases',
-      contextWith([m3, { ...m2, description: firstRelease }, m1]),
+      contextWith([m3, { ...m2, description: lastRelease }, m1]),
       'releases',
       'watch',
-      /^0.1.0 on m2, 0.2.0 on m1, m3: upgrade the older ones too/,
+      /^0.10.0 on m2, 0.11.0 on m1, m3: upgrade the older ones too/,
     ],
     [
       'the level is held',
-      contextWith([{ ...m1, labels: { 'skein.hold-level': '1' } }], { status: { ...fakeState().status, level: 1 } }),
+      contextWith([{ ...m1, labels: { 'skein.hold-level': '10' } }], { status: { ...fakeState().status, level: 10 } }),
       'releases',
       'watch',
-      /level 1 is held: skein level release/,
+      /level 10 is held: skein level release/,
     ],
     ['certificates are young', contextWith(all), 'certificates', 'fine', /^the first expires in 60 days$/],
     [
@@ -255,7 +250,7 @@ t.test('doctor prints a line for each check, and exits 0 when a manager may stop
     `✔ quorum        3 of 3 managers respond, and 2 are needed
 ✔ nodes         4 of 4 are ready
 ✔ addresses     the managers and the other nodes can reach each other
-✔ releases      all run 0.2.0, level 2
+✔ releases      all run 0.11.0, level 11
 ✔ certificates  the first expires in 60 days
 ✔ clocks        within 20 ms of the leader's
 ✔ log           written and synced within 3 ms
@@ -303,18 +298,18 @@ t.test('doctor considers which nodes can connect to each other, and reports what
   const managersCutOff = dialsAmong(all, 'm2 m3', 'm3 m2')
   const onlyReachesM1 = dialsAmong(all, 'w1 m2', 'w1 m3')
   // Stands in place of the report when no test connections could be made. `isLasting` means that a retry would not help.
-  const older = { why: 'older', remedy: 'upgrade', isLasting: true }
+  const forbidden = { why: 'forbidden', remedy: 'connect as the admin', isLasting: true }
   const withUnreportedWorker = [m1, m2, m3, { ...w1, load: undefined }]
   const behindNat = [m1, m2, m3, withLoad(w1, { datagrams: false })]
   const rows: readonly (readonly [Partial<DoctorContext>, Check, string, RegExp])[] = [
-    [{ dials: managersCutOff }, 'quorum', 'stop', /m2 and m3 cannot dial each other: open port 7946/],
+    [{ dials: managersCutOff }, 'quorum', 'stop', /m2 and m3 cannot dial each other: on m2, m3, set --listen/],
     [{ dials: managersCutOff, next: m1.id }, 'quorum', 'stop', /m2 and m3/],
     [{ dials: managersCutOff, next: m2.id }, 'quorum', 'fine', /3 of 3/],
     [{ dials: managersCutOff, next: w1.id }, 'quorum', 'fine', /3 of 3/],
     [{ dials: dialsAmong(all, 'm1 m3', 'm2 m3') }, 'quorum', 'fine', /3 of 3/],
     [{ dials: { ...managersCutOff, dials: [] } }, 'quorum', 'stop unknown', /not checked .*: try again/],
-    [{ dials: older }, 'quorum', 'watch unknown', /not checked/],
-    [{ dials: { ...older, isLasting: false } }, 'quorum', 'stop unknown', /not checked/],
+    [{ dials: forbidden }, 'quorum', 'watch unknown', /not checked/],
+    [{ dials: { ...forbidden, isLasting: false } }, 'quorum', 'stop unknown', /not checked/],
     [{ dials: onlyReachesM1, next: m1.id }, 'addresses', 'stop', /^w1 cannot connect to any manager except m1/],
     [{ dials: onlyReachesM1, next: m2.id }, 'addresses', 'watch', /^m2 cannot be reached at \S+ \(by w1\)/],
     [{ dials: { ...dialsAmong(all), untried: [w1.id] } }, 'addresses', 'watch unknown', /w1/],
@@ -342,11 +337,12 @@ t.test('doctor considers which nodes can connect to each other, and reports what
   }
 })
 
-t.test('a manager of an older release leaves the addresses unknown, and an upgrade may begin', async (t) => {
+t.test('a health check does not pass without the problem list', async (t) => {
   const deps = depsOf(all)
-  delete deps.state.dials
-  t.equal(await run(deps, 'doctor m1'), 0)
-  t.same(deps.out().match(/^\? \w+/gm), ['? quorum', '? addresses'])
+  t.equal(await run(deps, 'doctor --health'), 0, deps.err())
+  deps.state.failures.set('problems', new SkeinError('ERR_SKEIN_STOPPED', 'the manager has stopped', { what: 'peer' }))
+  t.not(await run(deps, 'doctor --health'), 0)
+  t.match(deps.err(), 'the manager has stopped')
 })
 
 t.test('doctor blames the load of a lagging node, not its disk or firewall, and keeps its exit code', async (t) => {

@@ -12,18 +12,18 @@ t.test('level hold and release label only the managers that need it, and then sh
   // first.
   for (const [subcommand, labelled] of [
     ['show', []],
-    ['hold', [['id-m1', { [holdLabel]: '4' }]]],
+    ['hold', [['id-m1', { [holdLabel]: '10' }]]],
     ['release', [['id-m2', { [holdLabel]: null }]]],
   ] as const) {
     const deps = fakeDeps()
-    deps.state.status = { ...deps.state.status, level: 4 }
-    deps.state.nodes = [fakeNode('m1'), fakeNode('m2', { labels: { [holdLabel]: '4' } }), fakeNode('w1', { role: 'worker' })]
+    deps.state.status = { ...deps.state.status, level: 10 }
+    deps.state.nodes = [fakeNode('m1'), fakeNode('m2', { labels: { [holdLabel]: '10' } }), fakeNode('w1', { role: 'worker' })]
     t.equal(await run(deps, `level ${subcommand} --format json`), 0, deps.err())
     t.strictSame(
       deps.state.calls.filter((call) => call.method === 'nodes.label').map(({ args }) => args),
       labelled,
     )
     // `waitsFor` lists the managers that keep the level from rising.
-    t.match(JSON.parse(deps.out()), { level: 4, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })
+    t.match(JSON.parse(deps.out()), { level: 10, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })
   }
 })

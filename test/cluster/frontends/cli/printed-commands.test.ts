@@ -8,7 +8,7 @@ import { fakeDeps } from '../../../unit/frontends/cli/fake-deps.js'
 const program = await buildProgram(fakeDeps(), () => undefined)
 
 /** Texts that only look like commands, or that name a wrong one on purpose. */
-const notCommands = /skein demo ·|skein service update \S+ --flag|^CHANGELOG.md: skein logs:|skein (?:file|cluster):/
+const notCommands = /skein demo ·|skein service update \S+ --flag|skein (?:file|cluster):/
 
 /** The library `skein/raft` prints this after the name of the directory, which is the argument. */
 const namesItsDirectory = /^raft\/.*raft recover: lacks dir$/

@@ -38,9 +38,9 @@ t.test('each table matches its expected text exactly', async (t) => {
     [
       'node ls',
       `ID     NAME  ROLE     RAFT      STATE      AVAIL   CPU    MEMORY          TASKS  VERSION  ADDRESS         WHY
-id-m1  m1    manager  ★ leader  ✔ ready    active  0.5/4  64 MiB / 8 GiB  2      0.1.0    127.0.0.1:7946
+id-m1  m1    manager  ★ leader  ✔ ready    active  0.5/4  64 MiB / 8 GiB  2      0.10.0   127.0.0.1:7946
 id-m2  m2    manager  voter     ○ unknown  active  0.5/?  64 MiB / ?      1      ?        127.0.0.1:7946  not heard of yet
-id-w1  w1    worker   -         ✖ down     drain   0.5/4  64 MiB / 8 GiB  0      0.1.0    127.0.0.1:7946  silent for 6 s
+id-w1  w1    worker   -         ✖ down     drain   0.5/4  64 MiB / 8 GiB  0      0.10.0   127.0.0.1:7946  silent for 6 s
 `,
     ],
     ['node ls -q', 'id-m1\nid-m2\nid-w1\n'],
@@ -72,7 +72,7 @@ id-shop_web.3.1  shop_web.3  w1    running   ○ running  4s     -     its node 
     ['node label m1 zone=eu disk=ssd --remove old', 'm1: zone=eu disk=ssd\n'],
     ['node rm w1 --force', 'w1\n'],
     ['service rm lone', 'lone\n'],
-    ['level show', 'level 1\n○ m1 runs 0.1.0: upgrade it\n○ m2 has not reported its version yet\n'],
+    ['level show', 'level 10\n○ m1 runs 0.10.0: upgrade it\n○ m2 has not reported its version yet\n'],
     ['invite worker', 'skein://worker-token@127.0.0.1:7946\n'],
     [
       'status',
@@ -80,7 +80,7 @@ id-shop_web.3.1  shop_web.3  w1    running   ○ running  4s     -     its node 
 asked    m1 (id-m1), manager, leads
 leader   ★ m1 (id-m1), term 3
 quorum   ✔ 3 of 3 managers reachable, may lose 1
-level    1
+level    10
 log      committed 40, applied 39
 problems ✔ none
 `,

@@ -5,7 +5,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { KeyStore, makeKeyPair } from '../../../../lib/protocol/security/index.js'
+import { expiryOf, KeyStore, makeKeyPair, parseToken } from '../../../../lib/protocol/security/index.js'
 import { fakeNode } from '../../../unit/frontends/cli/fake-cluster.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
@@ -18,6 +18,15 @@ t.test('token rotate prints the next join string, and nothing else with -q', asy
   t.equal(await run(quiet, 'token rotate manager -q'), 0)
   t.equal(quiet.out(), 'skein://SKN-1-next-manager@127.0.0.1:7946\n')
   t.equal(await run(fakeDeps(), 'token rotate king'), 2)
+})
+
+t.test('token new prints a token that expires, unless --no-expiry is given', async (t) => {
+  const expires = async (line: string) => {
+    const deps = fakeDeps()
+    await run(deps, line)
+    return Number.isFinite(expiryOf(parseToken(deps.out().trim()).seed as Uint8Array))
+  }
+  t.same([await expires('token new'), await expires('token new --no-expiry')], [true, false])
 })
 
 t.test('ca show and ca rotate print the issuing root and the pending nodes, and ca rotate also the next steps', async (t) => {

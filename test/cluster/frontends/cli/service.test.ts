@@ -404,7 +404,7 @@ t.test('--timeout is passed to the API, and a service that does not converge in 
   t.equal(await run(deps, 'service create --timeout 30s --name web -- x'), 124)
   t.match(deps.state.calls, [
     { method: 'services.create' },
-    { method: 'follow', args: [[{ type: 'converged', service: 'id-web' }], { timeoutMs: 30_000 }] },
+    { method: 'follow', args: [[{ type: 'converged', service: 'id-web' }], { deadlineMs: 30_000 }] },
   ])
   t.equal(deps.clock.waiting(), 0, 'no timer is left')
 })

@@ -64,6 +64,7 @@ t.test(
 ✔ shop_new converged: 1/1 in 0.0s
 ✔ shop_changed converged: 1/1 in 0.0s
 ✔ shop_same converged: 1/1 in 0.0s
+✔ release 1 of shop succeeded
 `,
     )
     t.match(
@@ -89,7 +90,8 @@ t.test('--prune removes services that the file no longer names; --detach does no
   })
   t.strictSame(
     deps.state.calls.map(({ method }) => method).filter((method) => method === 'follow' || method === 'services.remove'),
-    ['follow', 'services.remove'],
+    ['follow', 'services.remove', 'follow'],
+    'the leader waits before it removes, and the client shows that wait',
   )
   const plain = depsIn(deps.cwd)
   t.equal(await run(plain, 'stack deploy --detach -c stack.yaml shop --format json'), 0)
@@ -139,29 +141,29 @@ t.test('a deploy that stops half way says what was done', async (t) => {
 
 t.test('all services are awaited together within the remaining time, and removed ones until they have exited', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
-  t.equal(await run(deps, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, deps.err())
   // The arguments of each `follow` call: the conditions to wait for (an array, spread into an object), then the options.
-  t.strictSame(
+  const waits = () =>
     deps.state.calls
       .filter(({ method }) => method === 'follow')
-      .map(({ args }) => (args as { onWarning?: unknown }[]).map(({ onWarning: _, ...arg }) => ({ ...arg, signal: undefined }))),
+      .map(({ args }) => (args as { onWarning?: unknown }[]).map(({ onWarning: _, ...arg }) => ({ ...arg, signal: undefined })))
+  t.equal(await run(deps, 'stack deploy --timeout 30s -c stack.yaml shop'), 0, deps.err())
+  t.strictSame(waits(), [
     [
-      [
-        {
-          0: { type: 'converged', service: 'id-shop_new', specVersion: 1, inRelease: 'awaited' },
-          1: { type: 'converged', service: 'id-shop_changed', specVersion: 1, inRelease: 'awaited' },
-          2: { type: 'converged', service: 'id-shop_same', specVersion: 1, inRelease: 'bystander' },
-          signal: undefined,
-        },
-        { timeoutMs: 30_000, signal: undefined },
-      ],
-      [
-        { 0: { type: 'removed', service: 'id-shop_gone' }, signal: undefined },
-        { timeoutMs: 30_000, signal: undefined },
-      ],
+      {
+        0: { type: 'converged', service: 'id-shop_new', specVersion: 1, inRelease: 'awaited' },
+        1: { type: 'converged', service: 'id-shop_changed', specVersion: 1, inRelease: 'awaited' },
+        2: { type: 'converged', service: 'id-shop_same', specVersion: 1, inRelease: 'bystander' },
+        signal: undefined,
+      },
+      { deadlineMs: 30_000, signal: undefined },
     ],
-  )
-  t.match(deps.out(), /✔ shop_gone: its processes have exited\n$/)
+  ])
+  t.equal(await run(deps, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, deps.err())
+  t.strictSame(waits().at(-1), [
+    { 0: { type: 'removed', service: 'id-shop_gone' }, signal: undefined },
+    { deadlineMs: 30_000, signal: undefined },
+  ])
+  t.match(deps.out(), /✔ shop_gone: its processes have exited\n✔ release 1 of shop succeeded\n$/)
 })
 
 t.test('all failing services are reported, and exhausted restarts decide the exit code', async (t) => {
@@ -176,7 +178,10 @@ t.test('all failing services are reported, and exhausted restarts decide the exi
   }
   t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 4)
   t.match(deps.err(), /✔ shop_changed converged: 2\/2/)
-  t.match(deps.err(), /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\n✖ ERR_SKEIN_TASKS_EXHAUSTED: shop_same: gave up\n$/)
+  t.match(
+    deps.err(),
+    /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\nthis is release 1; .*\n✖ ERR_SKEIN_TASKS_EXHAUSTED: shop_same: gave up\n$/,
+  )
   const only = depsIn(deps.cwd)
   only.state.converge = async function* (name) {
     if (name === 'shop_new') throw failures.shop_new
@@ -282,7 +287,10 @@ networks:
     const deps = fakeDeps({ cwd: t.testdir({ 'stack.yaml': text }) })
     t.equal(await run(deps, 'stack deploy --detach -c stack.yaml shop'), 0, deps.err())
     t.strictSame(writes(deps), ['networks.create shop_front', 'networks.create shared', 'services.create shop_web'])
-    t.equal(deps.out(), '+ network shop_front created\n+ network shared created\n+ shop_web created\n')
+    t.equal(
+      deps.out(),
+      '+ network shop_front created\n+ network shared created\n+ shop_web created\n○ release 1 of shop continues; see skein stack follow shop\n',
+    )
 
     const again = fakeDeps({ cwd: deps.cwd })
     again.state.networks = [...deps.state.networks]

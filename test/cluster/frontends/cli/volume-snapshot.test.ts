@@ -1,4 +1,4 @@
-/** Tests the `skein volume snapshot` commands and their older names. The API calls a snapshot a "copy". */
+/** Tests the `skein volume snapshot` commands. The API calls a snapshot a "copy". */
 import t from 'tap'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
@@ -30,17 +30,21 @@ async function outcomeOf(line: string) {
   return { code: await run(deps, `volume ${line}`), out: deps.out(), err: deps.err(), calls }
 }
 
-t.test('each snapshot command does the same as its older name', async (t) => {
-  for (const [name, older, args, out, calls] of [
-    ['create', 'copy', 'db --to h2', '✔ db: snapshot created on h2, as s1\n', [['db', 'h2', true]]],
-    ['create', 'copy', 'db --detach=true', 'the snapshot of db to h2 is copying\n', [['db', undefined, false]]],
-    ['ls', 'copies', '-q', 's1\ns2\n', []],
-    ['list', 'copies', 'db -q', 's1\n', []],
-    ['rm', 'discard', 's1 s2', 's1\ns2\n', ['s1', 's2']],
-    ['remove', 'discard', 's1', 's1\n', ['s1']],
+t.test('each snapshot command calls the API and prints its result', async (t) => {
+  for (const [name, args, out, calls] of [
+    ['create', 'db --to h2', '✔ db: snapshot created on h2, as s1\n', [['db', 'h2', true]]],
+    ['create', 'db --detach=true', 'the snapshot of db to h2 is copying\n', [['db', undefined, false]]],
+    ['ls', '-q', 's1\ns2\n', []],
+    ['list', 'db -q', 's1\n', []],
+    ['rm', 's1 s2', 's1\ns2\n', ['s1', 's2']],
+    ['remove', 's1', 's1\n', ['s1']],
   ] as const)
-    for (const line of [`snapshot ${name} ${args}`, `${older} ${args}`])
-      t.strictSame(await outcomeOf(line), { code: 0, out, err: '', calls }, line)
+    t.strictSame(await outcomeOf(`snapshot ${name} ${args}`), { code: 0, out, err: '', calls }, `${name} ${args}`)
+})
+
+t.test('a removed command names its replacement', async (t) => {
+  for (const [removed, name] of Object.entries({ copy: 'create', copies: 'ls', discard: 'rm' }))
+    t.match(await outcomeOf(`${removed} db`), { code: 2, err: `skein volume snapshot ${name}` })
 })
 
 t.test('a missing argument is a usage error', async (t) => {
@@ -49,8 +53,6 @@ t.test('a missing argument is a usage error', async (t) => {
 
 t.test('help and completion know the snapshot commands', async (t) => {
   t.match((await outcomeOf('snapshot --help')).out, 'a full copy')
-  for (const [older, name] of Object.entries({ copy: 'create', copies: 'ls', discard: 'rm' }))
-    t.match((await outcomeOf(`${older} --help`)).out, `older name for skein volume snapshot ${name}`)
   for (const shell of ['bash', 'zsh', 'fish']) {
     const deps = fakeDeps()
     await run(deps, `completion ${shell}`)

@@ -154,33 +154,29 @@ t.test('a process service is scaled, force-updated, updated and rolled back as t
   t.hasStrict((await peer.services.get('proc')).spec, { priority: 2, update: policy })
 })
 
-t.test(
-  'a rollback restores the previous spec, even if only routes changed, and warns when it removes an access rule',
-  async (t) => {
-    const route = { host: 'undo.test' }
-    const { spec } = await peer.services.create({
-      name: 'undo',
-      task: { command: ['a'] },
-      mode: { replicas: 0 },
-      routes: [route],
-    })
-    for (const [command, paths] of [
-      ['a', 'routes'],
-      ['b', 'task.command, routes'],
-    ] as const) {
-      await peer.services.update('undo', () => ({
-        ...spec,
-        task: { command: [command] },
-        routes: [{ ...route, deny: ['10.0.0.1'] }],
-      }))
-      const { PreviousSpec } = await inspect('undo')
-      const { body } = await update('undo', () => undefined, '&rollback=previous')
-      t.strictSame(body.Warnings, [`the rollback changes ${paths}`, 'undo: the guard deny comes off route undo.test/'])
-      t.strictSame([(await inspect('undo')).Spec, (await peer.services.get('undo')).spec], [PreviousSpec, spec])
-    }
-    await peer.services.remove('undo')
-  },
-)
+t.test('a rollback restores the previous spec, even if only routes changed, but keeps its access rules', async (t) => {
+  const [route, deny] = [{ host: 'undo.test' }, ['10.0.0.1']]
+  const { spec } = await peer.services.create({
+    name: 'undo',
+    task: { command: ['a'] },
+    mode: { replicas: 0 },
+    routes: [route],
+  })
+  for (const [command, paths] of [
+    ['a', 'routes'],
+    ['b', 'task.command, routes'],
+  ] as const) {
+    await peer.services.update('undo', () => ({
+      ...spec,
+      task: { command: [command] },
+      routes: [{ ...route, deny, bodyBytesMax: 5 }],
+    }))
+    const { body } = await update('undo', () => undefined, '&rollback=previous')
+    t.strictSame(body.Warnings, [`the rollback changes ${paths}`])
+    t.strictSame((await peer.services.get('undo')).spec, { ...spec, routes: [{ ...route, deny }] })
+  }
+  await peer.services.remove('undo')
+})
 
 t.test('a client that polls an update sees its rollback before it sees the old tasks as up to date', async (t) => {
   const [trigger, policy] = [`${freshDir(t)}/fail`, { monitorMs: 1 }]

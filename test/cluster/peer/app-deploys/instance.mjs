@@ -1,22 +1,29 @@
 // One instance of an app that writes keys, runs long jobs and competes for a lock. It has the settings of examples/kubernetes.
 // All instances append what the cluster has acknowledged to one journal, whose lines are therefore in real-time order.
+// STEADY makes the jobs short and the writes frequent. CRASH_AFTER_MS makes this a broken version.
 import { randomUUID } from 'node:crypto'
 import { appendFileSync, existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createPeer } from 'skein'
 import { createQueue } from 'skein/queue'
 
-const { SKEIN_TOKEN, SKEIN_PEERS, SKEIN_DIR, LISTEN, JOURNAL, THREAD } = process.env
+const { SKEIN_TOKEN, SKEIN_PEERS, SKEIN_DIR, LISTEN, JOURNAL, THREAD, STEADY, EXPECT = 3, CRASH_AFTER_MS } = process.env
 const peer = await createPeer({
   join: `skein://${SKEIN_TOKEN}@${SKEIN_PEERS}`,
-  expect: 3,
+  expect: Number(EXPECT),
   dir: SKEIN_DIR,
   listen: LISTEN ?? '0.0.0.0:7470',
   monitoring: LISTEN === undefined ? { listen: '0.0.0.0:9323' } : undefined,
   thread: THREAD === 'true',
 })
-const note = (kind, value) => appendFileSync(JOURNAL, `${kind} ${value} ${peer.id}\n`)
+const note = (kind, value) => appendFileSync(JOURNAL, `${kind} ${value} ${peer.id} ${Date.now()}\n`)
 const isOver = () => existsSync(`${JOURNAL}.over`)
+
+if (CRASH_AFTER_MS !== undefined)
+  setTimeout(() => {
+    note('crash', CRASH_AFTER_MS)
+    throw new Error('this version is broken')
+  }, Number(CRASH_AFTER_MS))
 
 let isStopping = false
 process.once('SIGTERM', () => {
@@ -28,16 +35,16 @@ process.once('SIGTERM', () => {
 const jobs = createQueue(peer, 'exports')
 let hasLongJob = false
 jobs.work(async ({ id, attempt, signal }) => {
-  hasLongJob = attempt === 1
+  hasLongJob = attempt === 1 && !STEADY
   if (hasLongJob) note('busy', id)
-  while (attempt === 1 && !isOver()) await sleep(200, undefined, { signal })
+  while (attempt === 1 && !STEADY && !isOver()) await sleep(200, undefined, { signal })
   note('done', id)
 })
 
 async function keepBusy() {
   if (hasLongJob) return
   note('job', (await jobs.add(null)).id)
-  await sleep(2000)
+  if (!STEADY) await sleep(2000)
 }
 
 async function write() {
@@ -56,7 +63,8 @@ async function holdLock() {
 }
 
 async function repeat(act) {
-  for (; !isStopping && !isOver(); await sleep(1000)) await act().catch((error) => isStopping || note('error', error.code))
+  for (; !isStopping && !isOver(); await sleep(STEADY ? 250 : 1000))
+    await act().catch((error) => isStopping || note('error', error.code))
 }
 
 process.send?.(peer.id)

@@ -1,9 +1,10 @@
 /**
  * Checks that redeploying an app loses no writes or jobs, and never gives a lock two holders. Every instance of the test app,
- * `instance.mjs`, appends lines of the form `kind value node` to a shared file, the journal.
+ * `instance.mjs`, appends lines of the form `kind value node time` to a shared file, the journal.
  *
  * `key` is an acknowledged write. `job`, `busy` and `done` are a job that was added, begun and finished. `lock` is written
- * repeatedly by the lock's holder, with its fencing token, a number that rises with each acquisition. `error` is a failed call.
+ * repeatedly by the lock's holder, with its fencing token, a number that rises with each acquisition. `error` is a failed call,
+ * and `crash` the intended end of a broken version.
  */
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -26,11 +27,13 @@ export class Journal {
     chmodSync(this.file, 0o666)
   }
 
-  read(kind: 'key' | 'job' | 'busy' | 'done' | 'lock' | 'error'): { value: string; node: string }[] {
+  read(kind: 'key' | 'job' | 'busy' | 'done' | 'lock' | 'error' | 'crash'): { value: string; node: string; atMs: number }[] {
     const lines = readFileSync(this.file, 'utf8')
       .split('\n')
       .map((line) => line.split(' '))
-    return lines.filter(([first]) => first === kind).map(([, value = '', node = '']) => ({ value, node }))
+    return lines
+      .filter(([first]) => first === kind)
+      .map(([, value = '', node = '', time]) => ({ value, node, atMs: Number(time) }))
   }
 
   /** Resolves once this many instances have each written a key, held the lock and begun a long job. */

@@ -6,36 +6,17 @@
  * Each process logs its writes, jobs and locks to a shared `Journal`. `untilActive` waits until every process has done all three.
  * `check` asserts that every acknowledged key exists, that every job finishes, and that the lock never had two holders.
  */
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { makeFoundingToken } from '../../../../lib/index.js'
 import { freePorts } from '../../../support/ports.js'
-import { freshDir, type Teardown } from '../../support.js'
-import { deploys, instanceFile, Journal } from './journal.js'
+import { freshDir } from '../../support.js'
+import { deploys, Journal } from './journal.js'
+import { spawnInstance } from './processes.js'
 
-const graceMs = 10_000
 const timeout = (deploys + 1) * 120_000
 t.setTimeout(4 * timeout)
-
-/** Resolves when the instance is ready, with a function that stops it as a platform does. */
-async function startInstance(t: Teardown, env: NodeJS.ProcessEnv): Promise<() => Promise<void>> {
-  const child = fork(instanceFile, { env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] })
-  let log = ''
-  child.stderr?.on('data', (data) => (log += data))
-  const exited = once(child, 'close')
-  t.teardown(async () => void (child.kill('SIGKILL') && (await exited)))
-  const isReady = await Promise.race([once(child, 'message').then(() => true), exited.then(() => false)])
-  if (!isReady) throw new Error(`an instance did not start: ${log}`)
-  return async () => {
-    if (!child.kill('SIGTERM')) throw new Error(`an instance has crashed: ${log}`)
-    const timer = setTimeout(() => child.kill('SIGKILL'), graceMs)
-    await exited
-    clearTimeout(timer)
-  }
-}
 
 for (const pattern of ['rolling', 'surge'])
   for (const thread of [false, true])
@@ -51,7 +32,7 @@ for (const pattern of ['rolling', 'surge'])
       }
       let started = 0
       const start = () =>
-        startInstance(t, { ...env, LISTEN: addresses[started++ % 6], SKEIN_DIR: mkdtempSync(join(dir, 'disk-')) })
+        spawnInstance(t, { ...env, LISTEN: addresses[started++ % 6], SKEIN_DIR: mkdtempSync(join(dir, 'disk-')) }).ready()
 
       let running = await Promise.all(Array.from({ length: 3 }, start))
       await journal.untilActive(started)
@@ -60,9 +41,9 @@ for (const pattern of ['rolling', 'surge'])
         const stops: Promise<void>[] = []
         running = pattern === 'surge' ? await Promise.all(old.map(start)) : []
         // Like Kubernetes, a rolling deploy does not wait for an old instance to exit.
-        for (const stop of old) {
+        for (const instance of old) {
           if (pattern === 'rolling') running.push(await start())
-          stops.push(stop())
+          stops.push(instance.stop())
         }
         await Promise.all(stops)
         await journal.untilActive(started)

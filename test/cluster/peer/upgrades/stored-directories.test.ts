@@ -25,17 +25,21 @@ const stored = fileURLToPath(new URL('../../../../../test/data', import.meta.url
 
 t.setTimeout(600_000)
 
-// Columns: the fixture, its manager's node id, and the start of the line that its tasks print.
-for (const [format, id, expected] of [
+// Columns: the fixture, its manager's node id (a restore makes a new one), and the start of the line that its tasks print.
+for (const [fixture, id, expected] of [
   ['format-1', '9qe6zucrk7ca', 'release-1 '],
   ['format-2', 'hnkllaet8d2d', 'release-2 '],
   ['format-3', '9htkr4hdnut0', 'release-3 hunter2'],
+  ['format-2.backup', undefined, 'release-2 '],
+  ['format-3.backup', undefined, 'release-3 hunter2'],
 ] as const) {
-  t.test(`a directory of ${format} opens whole`, { timeout: 120_000 }, async (t) => {
+  t.test(`${fixture} opens whole`, { timeout: 120_000 }, async (t) => {
     const dir = join(freshDir(t), 'm1')
-    cpSync(join(stored, format), dir, { recursive: true })
+    if (id === undefined) await restoreBackup(join(stored, fixture), { dir, passphrase: 'the passphrase of a fixture' })
+    else cpSync(join(stored, fixture), dir, { recursive: true })
     const peer = await startPeer(t, { dir })
-    t.match(peer, { name: 'm1', id, leading: true })
+    t.match(peer, { leading: true, ...(id && { name: 'm1', id }) })
+    await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
     const values = new Map<string, string>()
     for await (const { key, value } of peer.kv.list('')) values.set(key, Buffer.from(value).toString())
     t.equal(values.size, 201)

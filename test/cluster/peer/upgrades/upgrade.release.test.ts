@@ -1,22 +1,22 @@
 /**
- * Tests a rolling upgrade from release 0.1.0 under continuous writes, and crashes in a cluster that mixes both releases.
+ * Tests a rolling upgrade from the last release under continuous writes, and crashes in a cluster that mixes both releases.
  * `ReleaseYard` runs peers as processes of that release, or of this build (`this`), on the same directories.
  */
 import t from 'tap'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { connect } from '../../../../lib/index.js'
-import { lacksRelease } from '../../../support/earlier-releases.js'
+import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { type ReleasePeer, ReleaseYard, startWriter } from '../../releases.js'
 import { eventually } from '../../support.js'
 
-const withoutRelease = lacksRelease('0.1.0')
+const withoutRelease = lacksRelease(lastRelease)
 
 for (const order of ['leader first', 'leader last'] as const) {
   t.test(
-    `three managers and two workers of the first release are exchanged one by one, ${order}`,
+    `three managers and two workers of the last release are exchanged one by one, ${order}`,
     { skip: withoutRelease, timeout: 400_000 },
     async (t) => {
-      const yard = new ReleaseYard('0.1.0')
+      const yard = new ReleaseYard(lastRelease)
       t.teardown(() => yard.close())
       const peers = new Map<string, ReleasePeer>()
       const begin = async (...args: Parameters<ReleaseYard['start']>): Promise<ReleasePeer> => {
@@ -24,10 +24,10 @@ for (const order of ['leader first', 'leader last'] as const) {
         peers.set(peer.name, peer)
         return peer
       }
-      const { invite } = (await begin('0.1.0', 'm1', '--invite')).ready
+      const { invite } = (await begin(lastRelease, 'm1', '--invite')).ready
       if (invite === undefined) throw new Error('no join strings')
-      for (const name of ['m2', 'm3']) await begin('0.1.0', name, '--join', invite.manager)
-      for (const name of ['w1', 'w2']) await begin('0.1.0', name, '--join', invite.worker)
+      for (const name of ['m2', 'm3']) await begin(lastRelease, name, '--join', invite.manager)
+      for (const name of ['w1', 'w2']) await begin(lastRelease, name, '--join', invite.worker)
       const client = await connect(invite.manager)
       t.teardown(() => client.stop())
       await client.services.create({
@@ -69,13 +69,13 @@ t.test(
   'a mixed cluster loses no write when managers of either release are killed',
   { skip: withoutRelease, timeout: 400_000 },
   async (t) => {
-    const yard = new ReleaseYard('0.1.0')
+    const yard = new ReleaseYard(lastRelease)
     t.teardown(() => yard.close())
-    const old = await yard.start('0.1.0', 'm1', '--invite')
+    const old = await yard.start(lastRelease, 'm1', '--invite')
     const join = old.ready.invite?.manager ?? ''
     const peers = new Map<string, ReleasePeer>([['m1', old]])
     for (const [name, release] of [
-      ['m2', '0.1.0'],
+      ['m2', lastRelease],
       ['m3', 'this'],
       ['m4', 'this'],
       ['m5', 'this'],

@@ -38,14 +38,13 @@ function files(dir: string): string[] {
 
 t.test('a root rotation interrupts nothing, and a node that was offline reconnects', { timeout: 180_000 }, async (t) => {
   const dirs = { m2: freshDir(t), away: freshDir(t) }
-  const first = await startPeer(t, { name: 'm1' })
+  const first = await startPeer(t, { name: 'm1', managers: 2 })
   const asWorker = await first.invite('worker')
   const second = await startPeer(t, { name: 'm2', dir: dirs.m2, join: await first.invite('manager') })
   const worker = await startPeer(t, { name: 'w1', join: asWorker })
   const sleeper = await createPeer({ name: 'w2', dir: dirs.away, join: asWorker })
   await sleeper.stop()
   await eventually('w2 is down', async () => (await first.nodes.get('w2')).state === 'down')
-  await eventually('two voters', async () => second.status().quorum.voters === 2)
   const before = await first.ca.show()
   t.equal(before.roots.length, 1)
   const states: string[] = []
@@ -91,7 +90,7 @@ t.test(
   { timeout: 180_000 },
   async (t) => {
     const dirs = { m2: freshDir(t), m3: freshDir(t) }
-    const first = await startPeer(t, { name: 'm1' })
+    const first = await startPeer(t, { name: 'm1', managers: 3 })
     const join = await first.invite('manager')
     const second = await startPeer(t, { name: 'm2', dir: dirs.m2, join })
     const away = await startPeer(t, { name: 'm3', dir: dirs.m3, join })

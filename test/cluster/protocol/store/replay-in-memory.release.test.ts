@@ -5,4 +5,4 @@
 // `memory` means that the store is never restored from a snapshot on the way, unlike in replay.test.ts.
 import { testEntries } from './recordings.js'
 
-for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const) testEntries(release, 'memory')
+for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0'] as const) testEntries(release, 'memory')

@@ -7,7 +7,7 @@
 // restored from its own snapshot before each of the last three entries.
 import { testDirectories, testEntries } from './recordings.js'
 
-for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const) {
+for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0'] as const) {
   testDirectories(release)
   testEntries(release, 'snapshots')
 }

@@ -1,18 +1,14 @@
 // Tests third-party runtime drivers, the plugins that run a node's tasks. A driver declares its abilities, such as `images` or
 // `mounts`, and receives only the tasks that it can run. A driver without a declaration receives its tasks as they were
-// specified. A remote driver runs tasks elsewhere, such as in Kubernetes. `ReleaseYard` runs peers of an older release.
+// specified. A remote driver runs tasks elsewhere, such as in Kubernetes.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
-import { type Assigned, connect, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../../../lib/index.js'
+import { type Assigned, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../../../lib/index.js'
 import { kubernetesAbilities } from '../../../../lib/model/nodes/driver-abilities.js'
-import { lacksRelease } from '../../../support/earlier-releases.js'
-import { ReleaseYard } from '../../releases.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
-
-const withoutRelease = lacksRelease('0.4.0')
+import { eventually, startPeer } from '../../support.js'
 
 t.setTimeout(240_000)
 const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] as const
@@ -155,21 +151,4 @@ t.test('a custom driver named kubernetes that declares no abilities is not treat
 
 t.test('an unknown ability is refused with the known ones', async (t) => {
   await t.rejects(startPeer(t, { drivers: [idleDriver('typo', ['image' as DriverAbility])] }), /abilities: .*images, mounts/)
-})
-
-t.test('a manager of 0.4.0 accepts a worker whose driver declares abilities', { skip: withoutRelease }, async (t) => {
-  const yard = new ReleaseYard('0.4.0')
-  t.teardown(() => yard.close())
-  const flags = ['--no-docker', '--listen', '127.0.0.1:0']
-  const old = await yard.start('0.4.0', 'm1', '--invite', ...flags)
-  const drivers = [idleDriver('plain', [])]
-  const worker = await startPeer(t, { name: 'w1', dir: freshDir(t), join: old.ready.invite?.worker ?? '', drivers })
-  await using client = await connect(old.ready.invite?.manager ?? '')
-  await client.services.create({ name: 'fine', task: { driver: 'plain' }, update: { monitorMs: 1 } }, { wait: true })
-  await client.services.create({ name: 'unfit', task: { driver: 'plain', image: 'web' } })
-  await eventually('the worker rejects it', async () =>
-    /plain driver runs no image/.test(JSON.stringify(await client.tasks.list())),
-  )
-  t.equal((await client.nodes.get('w1')).description?.driverAbilities, undefined)
-  await worker.stop()
 })

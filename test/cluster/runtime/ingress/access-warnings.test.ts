@@ -45,6 +45,8 @@ t.test('a deploy names the rule that it removes, and the port that it opens', as
   const allow = ['10.0.0.0/8']
   t.strictSame(await deploy({}), [])
   await peer.services.update('shop_web', (spec) => ({ ...spec, routes: [{ host: 'shop.test', allow }] }))
+  await t.rejects(deploy({}), { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'access-rules' } })
+  await deploy({ allow }, { environment: { A: '1' } })
   t.match(await deploy({}), [/shop_web: this deploy removes allow from route shop.test/])
   t.strictSame(await deploy({ allow }), [])
   t.match(await deploy({ allow }, { ports: [`${published}:${acmePort}`] }), [/bypasses the access rules/])

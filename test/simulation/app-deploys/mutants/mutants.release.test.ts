@@ -9,39 +9,89 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { type Mutation, mutantArguments } from '../../../support/mutant.js'
 
-const simulation = [fileURLToPath(new URL('../main.js', import.meta.url)), '--bail']
+const simulation = [fileURLToPath(new URL('../main.js', import.meta.url)), '--bail', '--seeds', '12']
 const peers = [fileURLToPath(new URL('../../../virtual/control/manager/app-deploys.test.js', import.meta.url))]
+const votingPeers = [fileURLToPath(new URL('../../../virtual/control/manager/votes.test.js', import.meta.url))]
 const paxos = [fileURLToPath(new URL('../../../unit/peer/founding/paxos.test.js', import.meta.url))]
 const members = 'control/manager/members'
+const [votes, controller] = [`${members}/votes`, `${members}/voter-controller`]
 
 /**
- * `test` selects a test in `program`. Without them, the seeded deploy simulation runs. It prints "expected ok" if a deploy that
+ * `test` selects a test in `program`. Without them, the seeded deploy simulation runs, on the cells that match `only`. It prints "expected ok" if a deploy that
  * should lose nothing has another outcome, and "got empty" if a second, empty cluster was bootstrapped.
  */
-const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly program?: string[]; readonly test?: string }> = {
-  'a manager keeps its vote while jobs drain': {
-    file: `${members}/own-vote`,
-    returns: ['announcesStop', 'false'],
+const mutants: Record<
+  string,
+  Mutation & { readonly fails: RegExp; readonly only?: string; readonly program?: string[]; readonly test?: string }
+> = {
+  'a stopping manager does not wait for its demotion': {
+    file: `${members}/succession`,
+    returns: ['awaitsDemotion', 'false'],
     fails: /expected ok/,
   },
-  'a single instance does not hand over': {
-    file: `${members}/votes`,
-    returns: ['isSingleHandOver', 'false'],
-    fails: /Single instance, start first.*expected ok/,
+  'an even number of managers votes': { file: votes, returns: ['largestOdd', 'count'], fails: /expected ok|managers vote/ },
+  'age does not decide who votes': {
+    file: votes,
+    returns: ['byAge', '0'],
+    only: 'stop first, 4 |',
+    fails: /a younger manager votes/,
   },
-  'a new manager is ready before the votes are replaced': {
-    file: `${members}/votes`,
-    returns: ['isVoteSettled', 'true'],
+  'newcomers get a majority': { file: votes, returns: ['isNewcomer', 'false'], only: 'crashes', fails: /expected ok/ },
+  'all newcomers start at once': { file: votes, returns: ['isHeldBack', 'false'], only: 'stop first, 3 |', fails: /expected ok/ },
+  'a successor is promoted before the dead voter goes': {
+    file: votes,
+    returns: ['goesBeforeSuccessor', 'false'],
+    only: 'two changes',
     fails: /expected ok/,
   },
-  'dead voters outlast a promotion': {
-    file: `${members}/voter-controller`,
-    returns: ['#recordPromotion', 'undefined'],
-    fails: /Rolling.*expected ok/,
+  'voters are demoted in any order': {
+    file: votes,
+    returns: ['demotionRank', '0'],
+    only: 'A stop is killed',
+    fails: /expected ok/,
+  },
+  'votes move although no manager stays': {
+    file: votes,
+    returns: ['lastVoters', 'voters.slice(0, 1)'],
+    only: 'Stop together, any 2',
+    fails: /FAILED/,
+  },
+  'absent servers lose their votes': { file: votes, returns: ['seatHolders', '[]'], only: 'managers: ', fails: /managers: / },
+  'three voters shrink without waiting for further stops': {
+    file: controller,
+    returns: ['awaitsFurtherStops', 'false'],
+    program: votingPeers,
+    test: 'stop together',
+    fails: /not ok.*stop together/,
+  },
+  'voters change before the chosen ones have responded': {
+    file: controller,
+    returns: ['#haveResponded', 'true'],
+    only: 'crashes',
+    fails: /expected ok|no leader/,
+  },
+  'an unresponsive manager goes on counting': {
+    file: `${members}/presence`,
+    returns: ['hasPassed', 'true'],
+    only: 'crashes',
+    fails: /expected ok|managers vote/,
+  },
+  'a new manager is ready before the votes are at rest': {
+    file: controller,
+    returns: ['isSettled', 'true'],
+    fails: /expected ok/,
+  },
+  'a sole voter commits alone': { file: 'raft/core/standby-wait', returns: ['applies', 'false'], fails: /rests on one disk/ },
+  'a sole voter waits for a dead standby': {
+    file: 'raft/core/standby-wait',
+    returns: ['tick', 'false'],
+    only: 'crashes',
+    fails: /writes stopped|expected ok|recovery step/,
   },
   'founders do not wait for their probes': {
     file: 'peer/founding/probes',
     returns: ['mayBootstrap', 'true'],
+    only: 'Start all',
     fails: /got empty/,
   },
   'repeated ballot steps are saved again': {
@@ -58,16 +108,22 @@ const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly prog
     test: 'development directory',
     fails: /not ok.*development directory/,
   },
-  'a second cluster is ignored': { file: 'model/nodes/duplicates', returns: ['update', 'undefined'], fails: /not reported/ },
+  'a second cluster is ignored': {
+    file: 'model/nodes/duplicates',
+    returns: ['update', 'undefined'],
+    only: 'isolated',
+    fails: /not reported/,
+  },
   'a lost quorum is not reported': {
     file: `${members}/quorum-loss`,
     returns: ['describeQuorumLoss', 'undefined'],
+    only: 'Single',
     fails: /no recovery step/,
   },
 }
 
 t.setTimeout(890_000)
-for (const [name, { fails, program = simulation, test, ...mutation }] of Object.entries(mutants))
+for (const [name, { fails, only = '', program = [...simulation, '--only', only], test, ...mutation }] of Object.entries(mutants))
   t.test(`a test fails if ${name}`, { timeout: 300_000 }, async (t) => {
     const env = { PATH: process.env.PATH, TMPDIR: t.testdir(), TAP_TIMEOUT: '300', TAP_GREP: `/${test}/` }
     const run = spawn(process.execPath, [...mutantArguments(mutation), ...program], { env })

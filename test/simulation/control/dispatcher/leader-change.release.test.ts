@@ -9,7 +9,7 @@ import { seededRandom } from '../../../../lib/base/random.js'
 import { Dispatcher } from '../../../../lib/control/dispatcher/dispatcher.js'
 import type { MembershipView } from '../../../../lib/control/dispatcher/node-watch.js'
 import { defaultClusterSettings } from '../../../../lib/model/cluster.js'
-import { description, found, node, openHarness, service } from '../../../unit/protocol/store/harness.js'
+import { description, found, newestLevel, node, openHarness, service } from '../../../unit/protocol/store/harness.js'
 
 const workers = 10_000
 const stepMs = 100
@@ -22,7 +22,7 @@ const stepMs = 100
 async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => MembershipView | undefined): Promise<Set<string>> {
   const { store, clock, submit } = await openHarness()
   const ids = Array.from({ length: workers }, (_, at) => `w${String(at).padStart(11, '0')}`)
-  await submit(found)
+  await submit(found, newestLevel)
   for (let from = 0; from < workers; from += 500) await submit(...ids.slice(from, from + 500).flatMap((id) => node(id)))
   await submit(...service('service00001', 'web', workers))
   const view = store.view()

@@ -8,7 +8,7 @@ import { isSkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { Dispatcher } from '../../../../lib/control/dispatcher/dispatcher.js'
 import { RegistrationLimit } from '../../../../lib/control/dispatcher/registration-limit.js'
-import { description, found, node, openHarness } from '../../../unit/protocol/store/harness.js'
+import { description, found, newestLevel, node, openHarness } from '../../../unit/protocol/store/harness.js'
 
 t.test('admissions never exceed the burst plus the refill', async () => {
   const options = { burst: 10, perSecond: 20 }
@@ -47,7 +47,7 @@ t.test(
   async (t) => {
     const { store, clock, submit } = await openHarness()
     const ids = Array.from({ length: workersTotal }, (_, at) => `w${String(at).padStart(11, '0')}`)
-    await submit(found)
+    await submit(found, newestLevel)
     for (let at = 0; at < ids.length; at += 500) await submit(...ids.slice(at, at + 500).flatMap((id) => node(id)))
     const dispatcher = new Dispatcher({
       store,

@@ -10,7 +10,6 @@ import fc from 'fast-check'
 import t from 'tap'
 import { isCurrent, planEnforcement, planReaping, planServices } from '../../../../lib/control/orchestrator/index.js'
 import { provenMs } from '../../../../lib/control/orchestrator/shrink.js'
-import { ownSoftware } from '../../../../lib/model/level.js'
 import { meetsConstraints } from '../../../../lib/model/spec/constraints.js'
 import { hasEnded, isUnderWay } from '../../../../lib/model/tasks/rollout.js'
 import { isTerminal, type Task, taskStateRank } from '../../../../lib/model/tasks/task.js'
@@ -91,16 +90,9 @@ function shapeOf({ replicas, cpus, zone, maxPerNode, delayMs, program }: Desired
 
 /** Applies events to a cluster and checks the invariants at every step. */
 class Scenario {
-  readonly cluster: BenchCluster
+  readonly cluster = new BenchCluster()
   readonly desiredServices = new Map<string, DesiredService>()
   #nodes = 0
-  /** From feature level 3, a slot prepares a replacement while its old task runs, and a failed update is paused or rolled back. */
-  readonly #hasRollouts: boolean
-
-  constructor(level = 2) {
-    this.cluster = new BenchCluster({ level })
-    this.#hasRollouts = level >= 3
-  }
 
   addNode(cpus: number, zone: string): void {
     this.cluster.node(`n${String.fromCharCode(97 + this.#nodes++)}`, { cpus, labels: { zone } })
@@ -204,7 +196,7 @@ class Scenario {
       busy ||= ops.length > 0
       this.#applyAndCheck(ops)
       // A step of a rollout may allow the next one at once.
-      for (let steps = 0; this.#hasRollouts && ops.length > 0 && steps < 4; steps++) {
+      for (let steps = 0; ops.length > 0 && steps < 4; steps++) {
         const next = plan()
         if (next.length === 0) break
         this.#applyAndCheck(next)
@@ -253,7 +245,7 @@ class Scenario {
     for (const service of this.cluster.tables.services()) {
       const slots = new Map<number, number>()
       for (const { slot } of this.cluster.meantToRun(service.id)) slots.set(slot, (slots.get(slot) ?? 0) + 1)
-      for (const [slot, tasks] of slots) assert.ok(tasks <= (this.#hasRollouts ? 2 : 1), `slot ${slot} has ${tasks} wished tasks`)
+      for (const [slot, tasks] of slots) assert.ok(tasks <= 2, `slot ${slot} has ${tasks} tasks that should run`)
       for (const { slot, specVersion } of this.cluster.mayComeBack(service.id))
         assert.ok(
           !this.cluster.running(service.id).some((task) => task.slot === slot && task.specVersion === specVersion),
@@ -281,8 +273,7 @@ class Scenario {
   converge(): void {
     const { cluster } = this
     // A new version passes its monitor period only on a node that responds.
-    for (const { id, state } of this.#hasRollouts ? [...cluster.tables.nodes()] : [])
-      if (state === 'unknown') cluster.nodeState(id, 'ready')
+    for (const { id, state } of [...cluster.tables.nodes()]) if (state === 'unknown') cluster.nodeState(id, 'ready')
     for (let round = 0; ; round++) {
       assert.ok(round < 500, 'the cluster converges')
       const planned = this.pass()
@@ -410,29 +401,24 @@ t.test('a quarantine that ends without a restart delay starts the next task in t
   t.match([...scenario.cluster.tables.tasks()].at(-1), { generation: 4, desired: 'running' })
 })
 
-// Runs at an early feature level, and at that of this release.
-for (const level of [2, ownSoftware.level])
-  t.test(
-    `after any events at level ${level}, planning is idempotent, safe at every step, and reaches the desired state`,
-    async () => {
-      const node = fc.record({ cpus: fc.integer({ min: 1, max: 4 }), zone })
-      fc.assert(
-        fc.property(
-          fc.array(node, { minLength: 1, maxLength: 4 }),
-          fc.array(desired, { minLength: 1, maxLength: 3 }),
-          fc.array(event, { maxLength: 30, size: 'max' }),
-          (nodes, desiredServices, events) => {
-            const scenario = new Scenario(level)
-            for (const { cpus, zone } of nodes) scenario.addNode(cpus, zone)
-            for (const each of desiredServices) scenario.addService(each)
-            for (const each of events) scenario.happens(each)
-            scenario.converge()
-            scenario.checkConverged()
-            assert.equal(scenario.pass(), false, 'nothing is planned after convergence')
-            scenario.checkSpread()
-          },
-        ),
-        { numRuns: Number(process.env.SKEIN_RUNS ?? 200), ...(!process.env.SKEIN_RUNS && level > 2 && { seed: 25 }) },
-      )
-    },
+t.test('after any events, planning is idempotent, safe at every step, and reaches the desired state', async () => {
+  const node = fc.record({ cpus: fc.integer({ min: 1, max: 4 }), zone })
+  fc.assert(
+    fc.property(
+      fc.array(node, { minLength: 1, maxLength: 4 }),
+      fc.array(desired, { minLength: 1, maxLength: 3 }),
+      fc.array(event, { maxLength: 30, size: 'max' }),
+      (nodes, desiredServices, events) => {
+        const scenario = new Scenario()
+        for (const { cpus, zone } of nodes) scenario.addNode(cpus, zone)
+        for (const each of desiredServices) scenario.addService(each)
+        for (const each of events) scenario.happens(each)
+        scenario.converge()
+        scenario.checkConverged()
+        assert.equal(scenario.pass(), false, 'nothing is planned after convergence')
+        scenario.checkSpread()
+      },
+    ),
+    { numRuns: Number(process.env.SKEIN_RUNS ?? 200), ...(!process.env.SKEIN_RUNS && { seed: 25 }) },
   )
+})

@@ -9,10 +9,9 @@ import { alertOf, type ListedProblem } from './problems.js'
 export class AlertReader {
   readonly #names = new Map<string, string>()
 
-  /** Returns `no list` for release 0.4.0, which does not list problems. */
-  async read(host: Host): Promise<readonly Alert[] | 'no list' | 'no response'> {
-    const status = await query<{ problems?: readonly ListedProblem[] }>(host, 'status')
-    if (status?.problems === undefined) return status === undefined ? 'no response' : 'no list'
+  async read(host: Host): Promise<readonly Alert[] | 'no response'> {
+    const status = await query<{ problems: readonly ListedProblem[] }>(host, 'status')
+    if (status === undefined) return 'no response'
     const { problems } = status
     const ids = {
       node: problems.flatMap(({ node }) => node ?? []),

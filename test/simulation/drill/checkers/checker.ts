@@ -11,7 +11,6 @@ import type { HostName } from '../steps.js'
 import { BrokenPromise, secondsOf, type Transcript, timeOf } from '../transcript.js'
 import { AlertReader } from './alerts.js'
 import { errands, roleOf } from './anomalies.js'
-import { complaintsOf, diagnosticCommandsFor, namesCause } from './candour.js'
 import { Client, type Door } from './clients.js'
 import { findOverdue, type IssuedCommand } from './commands.js'
 import { nameOf, runningOn } from './containers.js'
@@ -138,14 +137,6 @@ export class DrillChecker {
       for (const { errand, failure } of this.#clients)
         if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
           explained.add(failure?.gapStartMs)
-      // Release 0.4.0 has no list of alerts, so search the output of its diagnostic commands instead.
-      for (const args of listed === 'no list' ? diagnosticCommandsFor(client.errand, client.door) : []) {
-        if (!isUnexplained(client)) break
-        const complaints = await complaintsOf(healthyHost, args)
-        this.#transcript.record(`    ${healthyHost.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
-        for (const { errand, failure } of this.#clients)
-          if (namesCause(complaints, errand, this.journal.disturbances)) explained.add(failure?.gapStartMs)
-      }
       if (!isUnexplained(client)) continue
       // The commands may have seen a cluster that had just recovered. Only a later request can tell.
       const requestedMs = performance.now()

@@ -27,7 +27,8 @@ export function findOverdue(open: Iterable<IssuedCommand>, { nowMs, repairedMs }
  * @param code Undefined after a success.
  */
 export function checkExit({ line, ...typed }: IssuedCommand, code: string | undefined, journal: Journal): string | undefined {
-  const [resource = '', subcommand, volume] = line.split(' ')
+  // The journal and the exceptions call a snapshot a copy, as the API does.
+  const [resource = '', subcommand, volume] = line.replace('volume snapshot create', 'volume copy').split(' ')
   // For a volume command, record whose data it moved or copied, and the outcome. An alert about a failed one is then tolerated.
   const store = resource === 'volume' ? (volume === 'shop_db-data' ? 'db' : 'cache') : undefined
   if (store !== undefined) journal.record(`${subcommand} ${store}`, code === undefined ? 'succeeded' : 'failed')

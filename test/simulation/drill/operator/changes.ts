@@ -239,7 +239,7 @@ async function deployWithoutBuild(operator: Operator, undone: Shop, scene: Scene
 
 /**
  * Deploys two versions of a mounted file, and rolls back to the first. The app does not mount the folder before the first such
- * step, because release 0.4.0 would not upload it.
+ * step.
  */
 async function changeFiles(operator: Operator, scene: Scene): Promise<FollowUp> {
   const edited = (): Shop => ({ ...operator.shop, app: { ...operator.shop.app, note: `note-${operator.nextEdit()}` } })

@@ -34,7 +34,6 @@ export async function recordLine(operator: Operator): Promise<() => Promise<void
     const times = found?.filter(({ task, notice }) => task === line.task && !notice).length
     // A missing line is tolerated if its node's disk was destroyed or full, or the cluster was restored.
     if (!times && operator.checker.journal.excuse('lost log', { hosts: [line.node], startMs })) return
-    // The result is undefined on a release or feature level without `--head`.
     const first = await search(line.text, '--since', line.at, '--head', '1', '--coverage')
     // A search for the first match from that time must return the line, or a notice other than `tailed`.
     if (first?.some(({ at, notice }) => (notice ? notice !== 'tailed' : at === line.at)) === false)

@@ -66,7 +66,7 @@ export async function restoreCopy(
   const [orders, owner = ''] = [ledger.ids, checker.data.owners.order]
   const followUp = (): Promise<void> => tidyUp(operator)
   // The database is paused too briefly for a request to fail.
-  const saveArgs = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
+  const saveArgs = way === 'copy' ? ['volume', 'snapshot', 'create', database] : ['backup', '--to', offSite]
   const copied = await operator.skein(saveArgs, withPassphrase)
   if (copied.code !== 0 || losesDisk) return followUp
   // The restore discards later orders. Expect none while it runs, and afterwards those acknowledged before the snapshot.
@@ -89,8 +89,8 @@ function tidyUp(operator: Operator): Promise<void> {
     const transfers = await operator.read<Listed>('volume', 'transfers')
     const open = transfers?.items.find(({ phase = '' }) => !['done', 'failed', 'cancelled'].includes(phase))
     if (open !== undefined) return `a ${open.kind} is ${open.phase}: ${open.reason}`
-    const copies = transfers && (await operator.read<Listed>('volume', 'copies'))
-    for (const { id } of copies?.items ?? []) await operator.skein(['volume', 'discard', id])
+    const copies = transfers && (await operator.read<Listed>('volume', 'snapshot', 'ls'))
+    for (const { id } of copies?.items ?? []) await operator.skein(['volume', 'snapshot', 'rm', id])
     return copies?.items.length === 0 ? undefined : 'a copy is listed'
   })
 }

@@ -4,7 +4,6 @@
  * drill's list of allowed failures.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { complaintsOf } from '../checkers/candour.js'
 import type { DrillChecker } from '../checkers/checker.js'
 import { shopHost } from '../checkers/clients.js'
 import { checkExit, failureCode, type IssuedCommand, migrationReason } from '../checkers/commands.js'
@@ -213,4 +212,12 @@ export class Operator {
 
 function builtRelease(release: string, build: Version): Pick<App, 'release' | 'image' | 'build'> {
   return { release, image: `shop:${release}`, build }
+}
+
+/** The lines of a command that report a problem. */
+async function complaintsOf(host: Host, args: readonly string[]): Promise<readonly string[]> {
+  const { stdout, stderr } = await host.run(['skein', ...args, '--wide', '--timeout', '20s'])
+  const lines = [...stdout.split('\n').filter((line) => /[✖○]|^(warning|broken)/.test(line)), ...stderr.split('\n')]
+  // The warning about an old Node version names every host, and explains no outage.
+  return lines.filter((line) => line.trim() !== '' && !line.includes('not checked') && !line.startsWith('○ runtime'))
 }

@@ -2,6 +2,7 @@
  * Bootstraps the cluster of the drill (the chaos test of examples/shop), and runs the two steps that replace every peer: the
  * upgrade and the restore. Each follows its page of the manual. `desk` is the host on which commands run.
  */
+
 import { rmSync, writeFileSync } from 'node:fs'
 import { type Host, peerDir } from '../site/host.js'
 import { BrokenPromise } from '../transcript.js'
@@ -23,16 +24,13 @@ export async function bootstrapCluster(operator: Operator): Promise<void> {
   await operator.waitForCluster()
 }
 
-const previousFeatureLevel = 4
-
-/**
- * Upgrades one peer at a time, as in docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop
- * counts as the loss of a host.
- */
+/** Upgrades one peer at a time, as in docs/guides/upgrade.md. Each stop counts as the loss of a host. */
 export async function upgrade(operator: Operator): Promise<void> {
   const { checker, site, transcript } = operator
   await saveCluster(operator)
   const { hosts } = site
+  const readLevel = async () => (await operator.read<{ level: number }>('status'))?.level
+  const levelBefore = await readLevel()
   // Pin the cache to the host that has its data, for the duration of the upgrade.
   const constraint = `node.name==${checker.data.owners.cart}`
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-add', constraint])
@@ -51,8 +49,8 @@ export async function upgrade(operator: Operator): Promise<void> {
   }
   // The cluster's feature level rises once all managers run the new release.
   await operator.waitUntil('the level has risen', async () => {
-    const { level } = (await operator.read<{ level?: number }>('status')) ?? {}
-    return level !== undefined && level > previousFeatureLevel ? undefined : `it is ${level}`
+    const level = await readLevel()
+    return level !== undefined && level !== levelBefore ? undefined : `it is ${level}`
   })
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-rm', constraint])
 }

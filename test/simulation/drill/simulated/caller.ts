@@ -8,6 +8,7 @@ import { pick, type Random } from '../../../../lib/base/random.js'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { LinkCaller } from '../../../../lib/control/client/connection/link-caller.js'
 import { ManagerSelector } from '../../../../lib/control/client/connection/manager-selector.js'
+import { ControlServer } from '../../../../lib/control/manager/index.js'
 import type { Link as RealLink } from '../../../../lib/overlay/transport/index.js'
 import type { ControlCaller, StreamMethod, UnaryMethod } from '../../../../lib/protocol/contract/control.js'
 import type { ControlEnvelope } from '../../../../lib/protocol/contract/envelope.js'
@@ -44,6 +45,19 @@ export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal
     call: (method, params, head) => caller.call(method, params, { ...head, requestId: seeded(head.requestId) }),
     stream: (method, params, signal) => caller.stream(method, params, signal),
   }
+}
+
+/**
+ * The leader makes its own request ids for the steps of a release (the calls with `amend`), and the ids of services derive from
+ * them. Replaces them with a count, so that a seed always gives the same run.
+ */
+export function numberStepRequests(control: ControlServer, prefix: string): void {
+  const ids = new Map<string, string>()
+  control.carryOut = ((method, params, head) => {
+    if (head.amend && !ids.has(head.requestId)) ids.set(head.requestId, `${prefix}/${ids.size}`)
+    const requestId = ids.get(head.requestId) ?? head.requestId
+    return ControlServer.prototype.carryOut.call(control, method, params, { ...head, requestId })
+  }) as ControlServer['carryOut']
 }
 
 /**

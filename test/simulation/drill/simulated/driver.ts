@@ -32,7 +32,6 @@ export class SimulatedDriver implements RuntimeDriver {
   readonly #host: Host
   readonly #clock: Clock
   readonly #leader: EngineStoreHost
-  readonly #isPreviousRelease: boolean
   readonly #layers: Layers
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
@@ -47,13 +46,9 @@ export class SimulatedDriver implements RuntimeDriver {
     this.#clock = clock
     this.#leader = leader
     this.#layers = new Layers(host.engine, leader.node)
-    this.#isPreviousRelease = host.release === 'previous'
     const fetchImage: TransferParts['fetchImage'] = ({ spec, withVolumes }, signal) =>
       this.#pull(spec.image ?? '', signal).then(
-        () =>
-          withVolumes && !this.#isPreviousRelease
-            ? [sim.programOf({ spec, secrets: new Map() } as unknown as Assigned).volumePath ?? []].flat()
-            : null,
+        () => (withVolumes ? [sim.programOf({ spec, secrets: new Map() } as unknown as Assigned).volumePath ?? []].flat() : null),
         (error: Error) => Promise.reject(new SkeinError('ERR_SKEIN_TASK_REJECTED', error.message, { task: '' })),
       )
     const data = dataCallsOf(sim, host, { ...leader, clock, confirm, fetchImage })
@@ -61,7 +56,7 @@ export class SimulatedDriver implements RuntimeDriver {
     this.store = {
       ...engineStoreOf(sim, host.engine, leader),
       data: async () => data,
-      ...(host.release === 'present' && { slots }),
+      slots,
     }
   }
 
@@ -110,10 +105,8 @@ export class SimulatedDriver implements RuntimeDriver {
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
     // A task with data must first ask the leader, which names the paths that must exist already and the volumes to use.
-    const needsAdmission =
-      (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
-    const { existing = [], volumes = {} } =
-      needsAdmission && !this.#isPreviousRelease ? await this.#awaitAdmission(task, paths, signal) : {}
+    const needsAdmission = (source ?? paths[0]) !== undefined || isAnonymous || task.hasSlotVolumes
+    const { existing = [], volumes = {} } = needsAdmission ? await this.#awaitAdmission(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#sim.takesMs(20, 300), signal)
     this.#rejectDuringFault()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
@@ -132,7 +125,7 @@ export class SimulatedDriver implements RuntimeDriver {
       program,
       source: attached?.source ?? (isAnonymous ? anonymousPrefix + task.id : source),
     }
-    return this.#unit(engine.create(info, this.#isPreviousRelease ? undefined : this.#leader.cluster, labels))
+    return this.#unit(engine.create(info, this.#leader.cluster, labels))
   }
 
   /** After a restart of the peer, adopts the started containers of these tasks, and removes the node's other containers. */

@@ -11,7 +11,7 @@ import type { Site } from './site.js'
 /** A volume or a bind-mounted directory. One that is recreated under the same name is a new object. */
 export interface Data {
   readonly id: number
-  /** The cluster whose task created the volume. Release 0.4.0 records none. */
+  /** The cluster whose task created the volume. */
   readonly cluster: string | undefined
   isEmpty: boolean
   /** Stands for the content. A container changes it when it starts and when it ends, and a copy has the same. */

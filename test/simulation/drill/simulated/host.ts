@@ -21,8 +21,8 @@ export class Host {
   engine: Engine
   directory: Directory | undefined
   peer: Peer | undefined
-  /** `previous` is 0.4.0, and `last` is 0.7.0. Only the worker side of these releases is simulated. */
-  release: 'previous' | 'last' | 'present' = 'present'
+  /** A peer on the `previous` release runs this code too, but reports the minimum feature level. */
+  release: 'previous' | 'present' = 'present'
   /** The number of active faults on each part. Faults can overlap, and a part recovers when its count reaches zero. */
   readonly #blockers = { peer: 0, engine: 0, disk: 0 }
   #stopped: Promise<void> | undefined

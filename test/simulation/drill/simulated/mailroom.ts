@@ -5,7 +5,6 @@
 import { pause } from '../../../../lib/base/pause.js'
 import { Coordinator } from '../../../../lib/features/coordination/index.js'
 import { createQueue, type Queue } from '../../../../lib/features/queues/index.js'
-import { supports } from '../../../../lib/model/capabilities.js'
 import type { Operator } from './operator.js'
 
 const groups = ['a', 'b']
@@ -34,7 +33,6 @@ export class Mailroom {
   /** Adds jobs, plays the step while they run, and checks them. */
   async during(play: () => Promise<void>): Promise<void> {
     const [operator, { sim }] = [this.#operator, this.#operator]
-    if (sim.hosts.some(({ release }) => release === 'previous')) return await play()
     this.#startWork()
     const startMs = sim.time.nowMs
     const jobs = Array.from({ length: jobsPerStep }, (_, at) => {
@@ -69,11 +67,9 @@ export class Mailroom {
 
   /** Checks that a delayed job can be promoted. The delay is short, because a restore may make the job delayed again. */
   async #promote(untilDone: (call: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
-    const { sim, terminal } = this.#operator
+    const { sim } = this.#operator
     const id = `reminder${this.#lastPosition}`
     await untilDone(async () => {
-      // Skip the check while the cluster's feature level (the features that all managers support) is too low.
-      if (!supports(await terminal.cluster.clusterStatus(), 'handBack')) return
       await this.#queue.add(this.#lastPosition, { id, delayMs: 20_000, attemptsMax: 10 })
       await this.#queue.promote(id)
       const job = await this.#queue.get(id)

@@ -33,7 +33,7 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
 export async function restoreCopy(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
   const owner = sim.checker.data.ownerOf('db')?.host
-  const copy = () => terminal.run(`volume copy ${names.db}`)
+  const copy = () => terminal.run(`volume snapshot create ${names.db}`)
   const { isDone } = await copy()
   operator.followUp = async () => {
     if (!isDone) await copy()
@@ -50,7 +50,7 @@ async function tidyUp(operator: Operator): Promise<void> {
   await operator.until(async () => {
     const open = (await terminal.cluster.volumes.transfers()).items.find(isOpen)
     if (open !== undefined) return `a ${open.kind} is ${open.phase}: ${open.reason}`
-    for (const { id } of (await terminal.cluster.volumes.copies()).items) await terminal.run(`volume discard ${id}`)
+    for (const { id } of (await terminal.cluster.volumes.copies()).items) await terminal.run(`volume snapshot rm ${id}`)
     const retained = sim.hosts.flatMap(({ name, engine }) => [...engine.data.keys()].map((source) => `${source} on ${name}`))
     return retained.length > Object.keys(names).length ? `the hosts have ${retained.join(', ')}` : undefined
   })

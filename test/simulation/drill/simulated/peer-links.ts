@@ -144,6 +144,7 @@ export class PeerLinks implements Socket<Far> {
 
   #pool(): LinkPool {
     const pool = {
+      instance: `${this.node} ${this.clock.now()}`,
       linksOfRole: () => [],
       links: [],
       link: (node: string) => this.links.get(node),
@@ -164,6 +165,7 @@ export class PeerLinks implements Socket<Far> {
       },
       call: async (node: string, method: string, request: DialRequest) => {
         const far = this.#linked(node)
+        if (method === 'vote.process') return await far.owner?.manager.voteDesk.recordProcess(this.node, request as never)
         return method === 'agent.dial' ? await far.#handleDial(request) : []
       },
       callBulk: async (node: string, _method: string, { from, piece }: { from: number; piece: Uint8Array }, o: object) =>

@@ -5,6 +5,7 @@
 
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
+import { firstReleaseOf, minimumLevel } from '../../../../lib/base/version.js'
 import { Manager, type ManagerOptions } from '../../../../lib/control/manager/index.js'
 import { managerFeatures } from '../../../../lib/features/manager-list.js'
 import { ownSoftware } from '../../../../lib/model/level.js'
@@ -15,7 +16,7 @@ import { callEngine, dataHost, engineStoreHost } from '../../../../lib/peer/rpc/
 import { drainForShutdown } from '../../../../lib/peer/stopping/host-shutdown.js'
 import { Agent, type AgentLink } from '../../../../lib/runtime/agent/agent.js'
 import { DiskWatch } from '../../../../lib/runtime/agent/stored/disk-watch.js'
-import { callerOver } from './caller.js'
+import { callerOver, numberStepRequests } from './caller.js'
 import { type Directory, raftDir } from './directory.js'
 import { SimulatedDriver } from './driver.js'
 import type { Host } from './host.js'
@@ -26,7 +27,7 @@ import { type StallingClock, stallingClock } from './stalling-clock.js'
 import type { ProcessClock } from './time.js'
 
 /** What a peer reports for each simulated release. `level` is the feature level: the set of cluster features that it supports. */
-const softwares = { previous: { version: '0.4.0', level: 4 }, last: { version: '0.7.0', level: 7 }, present: ownSoftware }
+const softwares = { previous: { version: firstReleaseOf(minimumLevel), level: minimumLevel }, present: ownSoftware }
 
 export class Peer {
   readonly node: string
@@ -185,11 +186,13 @@ export class Peer {
       raftDir,
       raftFiles: files,
       membership: this.#membership,
-      votersWanted: undefined,
+      votingRule: 'all' as const,
+      isPromoted: true,
       ...(usageSources && { usageSources: { ...usageSources, chores: clock } }),
     }
     const manager = await Manager.open(options, (deps) => managerFeatures(deps, options))
     this.#manager = manager
+    numberStepRequests(manager.control, `${this.node}/${clock.wallMs()}`)
     // Gossip is not simulated, so the simulation supplies the request rate of autoscaled services directly.
     const sums = manager.offers.usage.of
     Object.assign(manager.offers.usage, {

@@ -89,7 +89,7 @@ export abstract class Site {
       info: () => undefined,
       warn: (fields, message) => this.record(describe(fields, message)),
       error: (fields, message) =>
-        message.startsWith('this manager has no leader') && this.#hadFaultWithin(reportLossEveryMs)
+        /^(this manager has no leader|the quorum is lost)/.test(message) && this.#hadFaultWithin(reportLossEveryMs)
           ? this.record(describe(fields, message))
           : this.checker.escaped(describe(fields, message)),
     }

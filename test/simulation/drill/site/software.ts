@@ -6,10 +6,9 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { lacksRelease, releaseArchive, unpack } from '../../../support/earlier-releases.js'
+import { lacksRelease, lastRelease, releaseArchive, unpack } from '../../../support/earlier-releases.js'
 
 export const projectDir = fileURLToPath(new URL('../../../../..', import.meta.url))
-export const previousRelease = '0.4.0'
 
 /** `current` is the release under test, and `rebuilt` another installation of it. */
 export type Release = 'current' | 'rebuilt' | 'previous'
@@ -26,7 +25,7 @@ export function installSoftware(dir: string, archive: string | undefined): void 
       cpSync(join(projectDir, part), join(dir, 'current', part), { recursive: true })
   else unpack(archive, join(dir, 'current'))
   execFileSync('cp', ['-al', join(dir, 'current'), join(dir, 'rebuilt')])
-  if (!lacksRelease(previousRelease)) unpack(releaseArchive(previousRelease), join(dir, 'previous'))
+  if (!lacksRelease(lastRelease)) unpack(releaseArchive(lastRelease), join(dir, 'previous'))
   const launcher = '#!/bin/sh\nexec node "/run/software/$RELEASE/dist/npm/cli.js" "$@"\n'
   writeFileSync(join(dir, 'bin', 'skein'), launcher, { mode: 0o755 })
 }

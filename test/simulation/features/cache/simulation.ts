@@ -3,12 +3,13 @@
 //
 // A "pass" is a single-use, expiring token that a batch needs in order to set values. A "ticket" lets `getOrSet` store its loaded
 // value only if the key was not written meanwhile.
+
 import { setImmediate } from 'node:timers/promises'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { silentLogger } from '../../../../lib/base/logger.js'
 import { pause } from '../../../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../../../lib/base/random.js'
+import { releaseLevel } from '../../../../lib/base/version.js'
 import { cacheOver } from '../../../../lib/features/cache/cache.js'
 import { type CacheDeps, cacheHandlers } from '../../../../lib/features/cache/handlers.js'
 import type { Cache } from '../../../../lib/features/cache/index.js'
@@ -87,7 +88,7 @@ export class Simulation {
       await pause(clock, this.#random() * 2 * stepMs)
       if (!isConfirmed) throw notLeader
     }
-    const store = { view: () => ({ cluster: { level: 8 } }) }
+    const store = { view: () => ({ cluster: { level: releaseLevel } }) }
     const deps = { clock, random: this.#random, store, leading: () => true, term: () => term, linearizable }
     const { 'cache.batch': handler } = cacheHandlers(deps as unknown as CacheDeps)
     const handle: Leader = (batch) => handler(readParams('cache.batch', batch), { namespace: 'default' } as never)
@@ -139,7 +140,7 @@ export class Simulation {
       return this.#bug === 'a lost set is repeated' ? response.promise.catch(() => send(batch)) : response.promise
     }
     const caller = { call: (_method: string, batch: CacheBatch) => send(batch) } as unknown as ControlCaller
-    return cacheOver({ caller, clock, logger: silentLogger }, 'sim', {})
+    return cacheOver({ caller, clock }, 'sim', {})
   }
 
   async #useKey(cache: Cache<number>): Promise<void> {

@@ -13,8 +13,7 @@ import { counterPrefix, type JobHistoryEvent, jobViolations, runJobs } from './j
 import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, clockRate?: number) {
-  // Even seeds use feature level 8, from which the leader may assign jobs to a worker before it asks for them.
-  const cluster = await SimCluster.open(seed, seed % 2 === 0 ? 8 : 6)
+  const cluster = await SimCluster.open(seed)
   const [history, stopped] = [[] as JobHistoryEvent[], new AbortController()]
   setMaxListeners(0, stopped.signal)
   const record = (event: JobHistoryEvent): void => void history.push(event)

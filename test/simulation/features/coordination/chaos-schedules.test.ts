@@ -19,8 +19,7 @@ function addedBy(log: readonly Uint8Array[]): readonly string[] {
 }
 
 async function simulate(seed: number) {
-  // 8 is the cluster's feature level: the set of features that all managers support.
-  const cluster = await SimCluster.open(seed, 8)
+  const cluster = await SimCluster.open(seed)
   const { harness, random } = cluster
   // Commands of a deposed leader commit after its successor has planned the same times, and after their jobs have finished.
   const slowCommits = harness.clock.every(50, () => Object.assign(cluster, { commitMs: random() < 0.1 ? 400 : 0 }))

@@ -1,6 +1,6 @@
 /**
  * Model-checks the orchestrator on two replicas with stop-first updates, while skein itself may be upgraded. The cluster's
- * feature level (the set of features that all managers support) then rises from 8 to the newest.
+ * feature level (the set of features that all managers support) then rises from the minimum to the newest.
  *
  * `testScope` runs the real orchestration logic on that simulated cluster, named 'upgrade'. It searches sequences of up to 3
  * events: the upgrade, a deploy (healthy or hanging), a task crash or the loss of a host. It checks every decision, and fails

@@ -1,20 +1,20 @@
 /**
- * Model-checks whole releases. Real peers deploy a stack with a migration in virtual time, and up to two commands or faults
- * disturb that, such as a rollback, Ctrl-C, a restart or a new leader. The test fails if a user would not expect the outcome: for
- * example, a rollback skips a working release, or a version serves without its login. The files in ../deep/ try three.
+ * A real peer deploys and rolls back a stack in virtual time. After each step, what a user sees must be what `oracle` predicts:
+ * which code serves, on which schema, how often each one-off ran, which password is in use, and which paths are protected.
  */
+import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { knownBugs } from './known-bugs.js'
 import { runSearch, testSearch } from './test-search.js'
 
-testSearch('to depth two', ['--depth', '2'])
+t.test('the oracle imports nothing', async (t) => {
+  t.notMatch(readFileSync(new URL('oracle.js', import.meta.url), 'utf8'), /^\s*import\b|\bimport\(|\bfrom ['"]/m)
+})
 
-// Only the wide search in ../deep/ reaches these.
-for (const history of [
-  'deploy,fail migration,update admin',
-  'deploy,starting,update admin,stop admin',
-  'deploy,starting,restart admin,stop admin',
-])
-  t.test(`all properties of releases hold for ${history}`, async (t) => {
-    const { code, output } = await runSearch(['--scope', 'everything', '--replay', history])
-    t.equal(code, 0, 'no property is violated', { output })
-  })
+t.test('the histories of known bugs', { timeout: 300_000 }, async (t) => {
+  const { output } = await runSearch(Object.values(knownBugs).flatMap((history) => ['--replay', history]))
+  const verdicts = output.match(/^(HOLDS|VIOLATED) .*/gm) ?? []
+  for (const [at, [claim, history]] of Object.entries(knownBugs).entries()) t.equal(verdicts[at], `HOLDS ${history}`, claim)
+})
+
+testSearch('in 30 random histories', ['--histories', '30'])

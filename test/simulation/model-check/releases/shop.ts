@@ -1,83 +1,72 @@
 /**
- * The stack on which releases are model-checked. `api` awaits the job `migrate`, and `web` depends on `api`. The first release also
- * has `old`, which is pruned later, and `mail`, which nothing depends on. Later versions of `web` have a login, and give the path
- * `/admin` to the new service `admin`.
+ * The stack on which releases are checked. `web` needs a migration, `report` is a scheduled job that depends on `web`, and `seed`
+ * fills the database once. They log in to the database with a secret of the stack `vault`.
  */
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import type { Stack } from '../../../../lib/model/stacks/loaded-stack.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import { stackOf } from '../../pairs/simulation/set-up.js'
+import { type Files, schemaOf } from './oracle.js'
 
-/**
- * A stack file, as the image tag of each service. `migrate: 'v2'` migrates to schema 2, and `web: 'v2'` needs at least that.
- * `web: 'v2-hangs'` and `web: 'v2-crashes'` need no migration, and never work.
- */
-export type Files = Readonly<Record<string, string>>
+/** The words that begin a history choose its variant of the stack. The first of each list is the default. */
+export const traits = {
+  migration: ['job', 'pre-deploy'],
+  /** `none` and `on-failure` are the restart conditions of an ordinary service. */
+  seed: ['no seed', 'seed job', 'seed none', 'seed on-failure'],
+  cron: ['no cron', 'cron'],
+  /** Whether a deploy builds the image of `web`. */
+  image: ['pulled', 'built'],
+  level: ['level 11', 'level 10'],
+} as const
+export type Variant = { readonly [Trait in keyof typeof traits]: (typeof traits)[Trait][number] }
 
-export interface Variant {
-  /** `endless` retries the job without limit. `pre-deploy` has no job, and migrates in the pre-deploy task of `web`. */
-  readonly migration?: 'endless' | 'pre-deploy'
-  /** The first release also has `seed`, which runs once and overwrites the data. */
-  readonly hasSeed?: true
-  /** The properties that are not judged. */
-  readonly ignored?: readonly string[] | undefined
-}
+export const [stack, host, web, volume] = ['shop', 'shop.test', 'shop_web', 'shop_data']
+export const paths = ['/', '/admin', '/metrics']
+export const rule = { allow: ['10.0.0.0/8'] }
+const [password, monitorMs] = ['vault_password', 500]
 
-export const [stack, host, passwords] = ['shop', 'shop.test', 'users']
-export const paths = ['/', '/admin']
-export const monitorMs = 1_000
-
-export function firstFiles({ migration, hasSeed }: Variant): Files {
-  const once = { ...(migration !== 'pre-deploy' && { migrate: 'v1' }), ...(hasSeed && { seed: 'v1' }) }
-  return { ...once, api: 'v1', web: 'v1', old: 'v1', mail: 'v1' }
-}
-
-export function nameOf(key: string): string {
-  return `${stack}_${key}`
-}
-
-export function isGood(version: string): boolean {
-  return !version.includes('-')
-}
-
-export function schemaOf(version: string): number {
-  return Number.parseInt(version.slice(1), 10)
-}
-
-/** Whether the stack file asks for a login before this version gets a request for the path. */
-export function needsLogin(version: string, path: string): boolean {
-  return path === '/admin' || version !== 'v1'
-}
-
-export function loadedOf(files: Files, variant: Variant): Stack {
-  const services = Object.entries(files).map(([key, version]): ServiceSpec => {
-    const common = { name: nameOf(key), labels: { [stackLabel]: stack }, task: { image: `registry.test/${key}:${version}` } }
-    if (key === 'seed') return { ...common, restart: { when: 'none' }, update: { monitorMs } }
-    if (key === 'migrate')
-      return {
-        ...common,
-        mode: { job: { completions: 1 } },
-        restart: { when: 'on-failure', delayMs: 500, attemptsMax: variant.migration === 'endless' ? 0 : 1 },
-      }
-    const task = { ...common.task, health: { command: ['healthy'], intervalMs: 30_000, startIntervalMs: 500 } }
-    const update = { order: 'start-first', monitorMs, ...(!isGood(version) && { progressDeadlineMs: 8_000 }) } as const
-    return { ...common, task, update, restart: { delayMs: 500 }, ...linksOf(key, files, variant) }
+export function shopOf({ version, replicas, hasSeed, rules, hasAdmin }: Files, { migration, seed, cron, image }: Variant): Stack {
+  const service = (
+    key: string,
+    tag: string,
+    more: Partial<ServiceSpec>,
+    task: object = { secrets: [password] },
+  ): ServiceSpec => ({
+    ...{ name: `${stack}_${key}`, labels: { [stackLabel]: stack }, task: { image: `registry.test/${key}:${tag}`, ...task } },
+    ...more,
   })
-  return { ...stackOf(services[0] as ServiceSpec), services }
+  const health = { command: ['healthy'], intervalMs: 600_000, startIntervalMs: 200 }
+  const server = { update: { order: 'start-first', monitorMs, progressDeadlineMs: 8_000 } } as const
+  const job = { mode: { job: { completions: 1 } }, restart: { when: 'none' } } as const
+  const routeTo = (path: string) => ({ host, path, port: 80, ...(rules.includes(path) && rule) })
+  const migrates: Partial<ServiceSpec> =
+    migration === 'job'
+      ? { dependsOn: [{ service: 'shop_migrate', condition: 'service_completed_successfully' }] }
+      : { preDeploy: { command: ['migrate'] } }
+  const routes = paths.filter((path) => !hasAdmin || path !== '/admin').map(routeTo)
+  const once = { restart: { when: seed === 'seed none' ? 'none' : 'on-failure' }, update: { monitorMs } } as const
+  const services = [
+    service('db', 'v1', { update: { monitorMs } }, { mounts: [{ type: 'volume', source: volume, target: '/data' }] }),
+    migration === 'job' && service('migrate', `v${schemaOf(version)}`, job),
+    hasSeed && service('seed', 'v1', seed === 'seed job' ? job : once),
+    service('web', version, { ...server, ...migrates, mode: { replicas }, routes }, { secrets: [password], health }),
+    hasAdmin && service('admin', 'v1', { ...server, routes: [routeTo('/admin')] }, { health }),
+    cron === 'cron' &&
+      service('report', version, { ...job, mode: { ...job.mode, schedule: { cron: '* * * * *' } }, dependsOn: [web] }),
+  ].filter((each) => each !== false)
+  const builds =
+    image === 'built' ? [{ service: web, context: '.', files: { Dockerfile: Buffer.from('FROM scratch') }, hasImage: true }] : []
+  return { ...stackOf(services[0] as ServiceSpec), name: stack, services, builds }
 }
 
-function linksOf(key: string, files: Files, { migration }: Variant): Partial<ServiceSpec> {
-  const routeTo = (path: string) => ({
-    ...{ host, path, port: 80 },
-    ...(needsLogin(files[key] ?? '', path) && { basicAuth: { secret: passwords } }),
-  })
-  const afterMigration = [{ service: nameOf('migrate'), condition: 'service_completed_successfully' } as const]
-  if (key === 'api') return migration === 'pre-deploy' ? {} : { dependsOn: afterMigration }
-  if (key === 'admin') return { dependsOn: [nameOf('api')], routes: [routeTo('/admin')] }
-  if (key !== 'web') return {}
-  return {
-    dependsOn: [nameOf('api')],
-    routes: (files.admin === undefined ? paths : ['/']).map(routeTo),
-    ...(migration === 'pre-deploy' && { preDeploy: { command: ['migrate'] } }),
+/** The owner of the password. Its service need not run. */
+export function vaultOf(value: number): Stack {
+  const labels = { [stackLabel]: 'vault' }
+  const spec = {
+    name: 'vault_user',
+    labels,
+    mode: { replicas: 0 },
+    task: { image: 'registry.test/user:v1', secrets: [password] },
   }
+  return { ...stackOf(spec), name: 'vault', secrets: [{ name: password, labels, data: Buffer.from(String(value)) }] }
 }

@@ -18,7 +18,7 @@ export function testSearch(what: string, flags: readonly string[]): void {
   t.test(`all properties of releases hold ${what}`, { timeout: 1_790_000 }, async (t) => {
     const { code, output } = await runSearch(flags)
     for (const [, message = '', replay] of output.matchAll(/^VIOLATED (.*): (npm run .*)$/gm)) t.fail(message, { replay })
-    for (const [counts] of output.matchAll(/^.*: \d+ histories.*/gm)) t.comment(counts)
+    t.comment(output.match(/^seed .*/gm)?.at(-1) ?? '')
     t.equal(code, 0, 'the search ends without a violation', { output })
   })
 }

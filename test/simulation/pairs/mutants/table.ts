@@ -162,7 +162,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'settings',
   },
   'an external secret means its first value': {
-    file: 'features/stacks/deploy/payloads',
+    file: 'model/stacks/generations',
     returns: ['presentGeneration', 'undefined'],
     pair: 'start-first: shared-secret + deploy',
     promise: 'evidence',
@@ -218,10 +218,10 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'stop-first: failed-migration',
     promise: 'releases',
   },
-  'the history calls a failed rollback a success': {
-    file: 'features/stacks/release-result',
-    returns: ['recordedResult', "({ outcome: 'succeeded', reason: '' })"],
-    pair: 'stop-first: rollback-across-migration',
+  'the history calls a failed deploy a success': {
+    file: 'features/stacks/outcomes',
+    returns: ['storedResult', "({ outcome: 'succeeded', reason: '' })"],
+    pair: 'stop-first: failed-migration',
     promise: 'releases',
   },
   'unobserved time counts towards the monitor period': {

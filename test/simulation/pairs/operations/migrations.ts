@@ -150,9 +150,8 @@ class MigratingStack {
     const once = () =>
       this.checker.checkCall(call).catch((error: unknown) => {
         if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) return
-        // TASKS_EXHAUSTED means that the migration job failed. That is expected of a broken migration, and of a rollback, whose
-        // old migration rejects the newer schema.
-        if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || label === 'deploy a migration') throw error
+        // TASKS_EXHAUSTED means that the migration job failed. That is expected only of a broken migration.
+        if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || label !== 'deploy a broken migration') throw error
         operator.failed(attempt, error)
       })
     await operator.insist(once, this.name)

@@ -5,7 +5,7 @@
  */
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
-import { namesUsed } from '../../../../lib/features/stacks/compose/generations.js'
+import { namesUsed } from '../../../../lib/model/stacks/generations.js'
 import type { Stack } from '../../../../lib/model/stacks/loaded-stack.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
@@ -99,7 +99,7 @@ export const stacks = {
     methods: ['releases.begin', 'releases.report'],
     needs: ['stack', 'history'],
     async play(sim, meanwhile) {
-      // A stack rollback restores all settings of the earlier deploy, so stop expecting the current ones.
+      // A stack rollback restores the settings of the earlier deploy, so stop expecting the current ones.
       sim.ledger.settings = {}
       const issued = await issueStackCommand(sim, 'stack rollback', (before, call) => {
         // Tell the checkers that the rollback may remove the replicas above the original count.

@@ -21,7 +21,7 @@ import {
   serviceA,
   serviceB,
 } from '../../../unit/peer/discovery/network-gossip-sim.js'
-import { found, openHarness, put } from '../../../unit/protocol/store/harness.js'
+import { found, newestLevel, openHarness, put } from '../../../unit/protocol/store/harness.js'
 
 const six = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3']
 
@@ -393,7 +393,7 @@ t.test('a promoted worker checks endpoints against its store only once the store
   const watch = peer.endpoints.watch()
   await watch.next()
   // Bootstrap the empty store. It has none of these tasks, so their endpoints stop being eligible.
-  await submit(found)
+  await submit(found, newestLevel)
   t.same(eligible(), [])
   t.equal((await watch.next()).value?.length, 2, 'the watch reports the change')
   await watch.return(undefined)

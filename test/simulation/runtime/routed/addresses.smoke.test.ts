@@ -1,26 +1,24 @@
 /**
  * Tests address allocation on routed networks, where each task has its own IP address and nodes are connected by WireGuard. A
  * subnet is split into blocks, each owned by one node. A released block passes to another node only after the network's nodes
- * have confirmed that they dropped its old route. Managers and nodes need feature level (protocol version) 9.
+ * have confirmed that they dropped its old route.
  *
  * `BenchCluster` simulates a cluster, and `plan()` runs the leader's planners. `report` submits a node's network status, which by
  * default confirms that it has applied its latest routing plan.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { routedPlanOf } from '../../../../lib/control/dispatcher/routed-plans.js'
 import { chooseSubnets } from '../../../../lib/control/manager/api/routed-networks.js'
 import { type AddressLease, allocateAddress } from '../../../../lib/model/routed/allocate.js'
 import { checkRoutedEngine, checkRoutedPool } from '../../../../lib/model/routed/network.js'
 import { subnetOf } from '../../../../lib/model/traffic/subnet.js'
-import { levelRejection } from '../../../../lib/protocol/store/level-reached.js'
 import { placementBlocker, summaryOf } from '../../../../lib/scheduler/index.js'
 import { BenchCluster } from '../../../unit/control/orchestrator/bench-cluster.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
 /** A cluster of `count` nodes with the routed network `net`, whose subnet has three blocks of eight addresses. */
 function clusterWithSmallSubnet(count: number) {
-  const cluster = new BenchCluster({ level: releaseLevel })
+  const cluster = new BenchCluster()
   const nodes = cluster.nodes(count, engineNode)
   createRouted(cluster, 'net', '10.1.0.0/26')
   for (const node of nodes) report(cluster, node)
@@ -82,11 +80,8 @@ t.test('tasks avoid the nodes that cannot route, and say why', async (t) => {
   /** An `obstacle` prevents all routing on a node, and a clash affects one network. */
   report(cluster, nodes[0]!, { obstacle: 'wg is missing; install wireguard-tools' })
   report(cluster, nodes[1]!, { clashes: [{ network: 'net', why: 'it overlaps eth1' }] })
-  const old = cluster.node('old', { ...engineNode, supports: 8 })
   const web = add('web', 2)
-  for (const reason of [/\(n0\) .*install wireguard-tools/, /\(n1\) .*overlaps eth1/, /\(old\) .*0\.9\.0 or later; upgrade/])
-    t.match(why(web), reason)
-  t.equal(routedPlanOf(cluster.tables, old), undefined)
+  for (const reason of [/\(n0\) .*install wireguard-tools/, /\(n1\) .*overlaps eth1/]) t.match(why(web), reason)
   report(cluster, nodes[1]!)
   t.equal(addresses(web).length, 2)
 })
@@ -158,11 +153,10 @@ t.test('settings that cannot work are refused', async (t) => {
   t.throws(() => checkRoutedPool('10.0.0.0/21'), /to \/20/)
 })
 
-t.test('a namespace needs a quota, and a cluster needs level 9', async (t) => {
+t.test('a namespace needs a quota', async (t) => {
   const { cluster } = clusterWithSmallSubnet(0)
   const op = { op: 'network.create', id: 'x', name: 'x', labels: {}, routedSubnet: '10.2.0.0/20', namespace: 'team' } as const
   cluster.apply({ op: 'namespace.create', id: 'team', name: 'team', labels: {} })
   t.throws(() => cluster.apply(op), /quota routedNetworks/)
   cluster.apply({ op: 'namespace.update', name: 'team', labels: {}, settings: { quota: { routedNetworks: 1 } } }, op)
-  t.match(levelRejection(new BenchCluster({ level: 8 }).tables.cluster, [], [op])?.error.message, /^a routed network: .* level 9/)
 })

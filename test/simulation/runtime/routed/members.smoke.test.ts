@@ -4,7 +4,6 @@
  */
 
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { awaitsPredecessor, drainOps, scaleDownWarnings } from '../../../../lib/control/orchestrator/index.js'
 import { dryRun } from '../../../../lib/control/orchestrator/rollout/dry-run.js'
 import { isServing } from '../../../../lib/control/orchestrator/task-predicates.js'
@@ -28,8 +27,8 @@ class Group extends BenchCluster {
   /** The fewest members that have served at once since the last `deploy`. */
   fewest = 0
 
-  constructor(shapes: Readonly<Record<string, ServiceShape>>, level = releaseLevel) {
-    super({ level })
+  constructor(shapes: Readonly<Record<string, ServiceShape>>) {
+    super()
     this.#shapes = shapes
     createRouted(this, 'net', '10.1.0.0/20')
     for (const node of this.nodes(4, engineNode)) report(this, node)
@@ -178,17 +177,16 @@ t.test('a drain waits for a member that is down, until its timeout', async (t) =
     .run(30)
     .apply(
       { op: 'node.update', id: drained, availability: 'drain' },
-      ...drainOps(group.tables, group.tables.node(drained)!, undefined, undefined),
+      ...drainOps(group.tables.node(drained)!, undefined, undefined),
     )
   t.equal(group.run(20).serving.length, 2)
   group.nowMs += 3_600_000
   t.equal(group.run(10).serving.length, 1)
 })
 
-t.test('other services, and all services below the feature level, update as before', async (t) => {
+t.test('other services update without waiting for each other', async (t) => {
   const plain = (name: string) => ({ ...etcd(name), task: { image: 'app', mounts: volume(`data-${name}`) } })
   t.equal(new Group({ s_a: plain('a'), s_b: plain('b') }).deploy('v2').run().fewest, 0)
-  t.equal(new Group(layouts.services, releaseLevel - 1).deploy('v2').run().fewest, 0)
 })
 
 t.test('a successor that waits for the node of its predecessor does not lack a node', async (t) => {
@@ -268,10 +266,7 @@ t.test('a helper with the same image that has finished is no member', async (t) 
 t.test('the drain of a global member waits for one that is down, and for another drain', async (t) => {
   const drain = (group: Group, ...ids: string[]) => {
     for (const id of ids)
-      group.apply(
-        { op: 'node.update', id, availability: 'drain' },
-        ...drainOps(group.tables, group.tables.node(id)!, undefined, undefined),
-      )
+      group.apply({ op: 'node.update', id, availability: 'drain' }, ...drainOps(group.tables.node(id)!, undefined, undefined))
   }
   const shapes = { db: { mode: 'global', task: { image: 'etcd' } } } as const
   const [one, other] = [new Group(shapes), new Group(shapes)]

@@ -7,7 +7,6 @@
  * default.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { isProven } from '../../../../lib/model/tasks/rollout.js'
 import { routedMetrics } from '../../../../lib/peer/status/cluster-metrics.js'
@@ -16,10 +15,7 @@ import { createRouted, engineNode, onNetwork, report } from './support.js'
 
 /** Four replicas of `v2` run on two nodes that can no longer reach each other. */
 function partitionedCluster(order: 'stop-first' | 'start-first') {
-  const sim = new RolloutSimulation(
-    { replicas: 4, task: { image: 'app' }, update: { order } },
-    { ...engineNode, nodes: 2, level: releaseLevel },
-  )
+  const sim = new RolloutSimulation({ replicas: 4, task: { image: 'app' }, update: { order } }, { ...engineNode, nodes: 2 })
   const [one, other] = sim.nodeIds as [string, string]
   createRouted(sim, 'net', '10.1.0.0/20')
   for (const node of sim.nodeIds) report(sim, node)
@@ -97,10 +93,7 @@ for (const [restart, phase] of [
   })
 
 t.test('a service on other nodes is rolled back as usual', async (t) => {
-  const sim = new RolloutSimulation(
-    { task: { image: 'app' }, placement: { constraints: ['node.name == n3'] } },
-    { ...engineNode, level: releaseLevel },
-  )
+  const sim = new RolloutSimulation({ task: { image: 'app' }, placement: { constraints: ['node.name == n3'] } }, engineNode)
   createRouted(sim, 'net', '10.1.0.0/20')
   for (const node of sim.nodeIds) report(sim, node)
   report(sim, sim.nodeIds[0]!, { unreachable: [sim.nodeIds[1]!] })

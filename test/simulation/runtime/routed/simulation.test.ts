@@ -7,7 +7,6 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { routedPlanOf } from '../../../../lib/control/dispatcher/routed-plans.js'
 import { isMeantToRun } from '../../../../lib/control/orchestrator/task-predicates.js'
 import { isInUse } from '../../../../lib/model/routed/allocate.js'
@@ -39,7 +38,7 @@ class Simulation extends BenchCluster {
   #joined = 0
 
   constructor(seed: number) {
-    super({ level: releaseLevel })
+    super()
     this.#random = seededRandom(seed)
     createRouted(this, 'a', '10.1.0.0/26')
     createRouted(this, 'b', '10.2.0.0/25')

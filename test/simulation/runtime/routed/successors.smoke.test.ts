@@ -6,7 +6,6 @@
  * `pulls` prepares for 5 minutes, and `streams` takes 10 minutes to stop.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { isInUse } from '../../../../lib/model/routed/allocate.js'
 import { isTerminal } from '../../../../lib/model/tasks/task.js'
 import { formatIPv4 } from '../../../../lib/model/traffic/subnet.js'
@@ -18,7 +17,7 @@ import { createRouted, engineNode, onNetwork, report } from './support.js'
 
 /** Runs `command` on a routed network with 24 addresses. `before` has the addresses of its tasks, by slot. */
 function routedService(shape: ServiceShape, { command = 'v2', nodes = 1 } = {}) {
-  const sim = new RolloutSimulation({ ...shape, task: { image: 'app' } }, { ...engineNode, nodes, level: releaseLevel })
+  const sim = new RolloutSimulation({ ...shape, task: { image: 'app' } }, { ...engineNode, nodes })
   createRouted(sim, 'net', '10.1.0.0/26')
   for (const node of sim.nodeIds) report(sim, node)
   const deploy = (next: string, changes: ServiceShape = {}) => sim.deploy(next, { ...onNetwork('net'), ...changes })

@@ -3,13 +3,12 @@
  * a `BenchCluster`, which has real tables and planners, but whose nodes the test simulates.
  */
 
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { routedPlanOf } from '../../../../lib/control/dispatcher/routed-plans.js'
 import type { RoutedReport } from '../../../../lib/model/routed/plan.js'
 import type { BenchCluster, ServiceShape } from '../../../unit/control/orchestrator/bench-cluster.js'
 
 /** A node with Docker that runs this release. */
-export const engineNode = { drivers: ['docker'], supports: releaseLevel }
+export const engineNode = { drivers: ['docker'] }
 
 /** The settings of a container service that is attached to these networks. */
 export function onNetwork(...networks: string[]): ServiceShape {

@@ -73,7 +73,7 @@ for (const [moment, hasCome] of Object.entries(killPoints))
     await killed.kill()
     await startUp(t, here, 'new', flags).prints(allRestored)
     for (const service of ['big', 'small', 'picky']) t.ok(await isIntact(service), service)
-    t.match((await skeinAt(here, 'new')('volume copies --quiet')).text, /^\s*$/, 'nothing is left over')
+    t.match((await skeinAt(here, 'new')('volume snapshot ls --quiet')).text, /^\s*$/, 'nothing is left over')
   })
 
 t.test('a volume waits for a node that meets its constraints, and existing data is not replaced', async (t) => {

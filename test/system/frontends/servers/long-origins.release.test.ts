@@ -1,17 +1,17 @@
 /**
- * Tests `skein server add` on servers that lack Docker and Node, and on servers that were installed by hand as the 0.5.0 manual
+ * Tests `skein server add` on servers that lack Docker and Node, and on servers that were installed by hand as the manual
  * describes. The servers run real systemd. `server(line)` runs `skein server` on the operator's machine (the "laptop"), and
  * `on(n, script)` runs as root on server hN.
  */
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { pinnedNode } from '../../../../lib/frontends/servers/node-source.js'
-import { lacksRelease, releaseArchive } from '../../../support/earlier-releases.js'
+import { lacksRelease, lastRelease, releaseArchive } from '../../../support/earlier-releases.js'
 import { eventually } from '../../../support/engine.js'
 import { outcomeOf, serversBlocker } from '../../../support/servers.js'
 import { startTestServers } from './support.js'
 
-const withoutRelease = lacksRelease('0.5.0')
+const withoutRelease = lacksRelease(lastRelease)
 const modules = fileURLToPath(new URL('../../../../../node_modules', import.meta.url))
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
@@ -59,7 +59,7 @@ t.test(
   },
 )
 
-/** The installation steps from the 0.5.0 tutorial. The laptop's packages replace those that npm would fetch. */
+/** The installation steps from the manual. The laptop's packages replace those that npm would fetch. */
 const byTheManual = (unit: string) => `set -e; root=/usr/local/lib/node_modules; mkdir -p $root/skein
   tar -xzf /root/old.tgz -C $root/skein --strip-components=1; mv /root/node_modules/acme-client $root; mv /root/node_modules $root/skein
   chmod +x $root/skein/dist/npm/cli.js; ln -s $root/skein/dist/npm/cli.js /usr/local/bin/skein
@@ -73,15 +73,15 @@ ExecStart=/usr/bin/env skein up --dir /var/lib/skein --listen 0.0.0.0:7470 --doc
   --acme-directory https://127.0.0.1:1/directory --acme-email \${CONTACT}
 `
 
-t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || withoutRelease, timeout }, async (t) => {
+t.test('an installation by the manual is adopted', { skip: skip || withoutRelease, timeout }, async (t) => {
   const { server, skein, on, copy, start, sshConfig } = await startTestServers(t, 3)
   const pack = `import { packSkein } from '${new URL('../../../../lib/frontends/servers/tarball.js', import.meta.url)}'
     process.stdout.write(packSkein()[process.argv[1]].archive())`
   const send = `node --input-type=module -e "$1" skein | ssh -F $0 $2 'tar -xz node_modules'
-    tar -C "$3" -c croner msgpackr | ssh -F $0 $2 'tar -x -C node_modules'
+    tar -C "$3" -c undici | ssh -F $0 $2 'tar -x -C node_modules'
     node --input-type=module -e "$1" acme | ssh -F $0 $2 'mkdir node_modules/acme-client; tar -xz -C node_modules/acme-client'`
   for (const n of [1, 2]) {
-    await copy(n, releaseArchive('0.5.0'), '/root/old.tgz')
+    await copy(n, releaseArchive(lastRelease), '/root/old.tgz')
     t.match(await outcomeOf(start(['sh', '-ec', send, sshConfig, pack, `root@h${n}`, modules])), { code: 0 })
   }
   await on(
@@ -103,7 +103,7 @@ t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || with
 
   t.match(await server('add admin@h1 admin@h2 -y'), {
     code: 0,
-    stderr: /plan: adopt the cluster[\s\S]*adopt skein-containers.service with skein 0.5.0/,
+    stderr: new RegExp(`plan: adopt the cluster.*adopt skein-containers.service with skein ${lastRelease}`, 's'),
   })
   t.strictSame(await units(), before, 'no peer has restarted')
   t.match(await server('add admin@h1 admin@h2'), { code: 0, stderr: /^nothing changes/ })
@@ -112,7 +112,7 @@ t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || with
   await on(1, 'rm -r /usr/local/lib/node_modules; systemctl restart skein-containers')
   const running = () => on(1, 'ps -o args= -C node; systemctl show -P LimitNOFILE -P OOMPolicy skein-containers')
   await local(1, 'status')
-  t.match(await running(), /0\.5\.0-adopted.* --name h1 .*--acme-email ann@example.com\n(4321\ncontinue|continue\n4321)/)
+  t.match(await running(), /\d-adopted.* --name h1 .*--acme-email ann@example.com\n(4321\ncontinue|continue\n4321)/)
   t.match(await on(1, 'cd /opt/skein/current; bin/node -p "typeof require(\'acme-client\').Client"'), 'function')
 
   t.match(await server('add admin@h3 -y --trusted-proxy 10.1.0.0/16'), { code: 0 }, 'a server joins, and a setting changes')
@@ -120,6 +120,8 @@ t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || with
   t.match(await on(3, 'ps -o args= -C node'), /--name h3 .*--acme-email ann@example.com .*--trusted-proxy 10.1.0.0\/16/)
   t.match(
     (await server('ls')).stdout,
-    /h1 +manager +ready +running +0.5.0.*\n.* manager +ready +running +0.5.0.*\n.*h3 +manager +ready/,
+    new RegExp(
+      `h1 +manager +ready +running +${lastRelease}.*\n.* manager +ready +running +${lastRelease}.*\n.*h3 +manager +ready`,
+    ),
   )
 })

@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { blocks, read, root } from '../../../support/documents.js'
 import { downloadEnv } from '../../../support/download-env.js'
@@ -64,8 +65,9 @@ t.test("the README's commands pass on Debian 13", { timeout, skip: blocker() }, 
       await t.test("the README's program runs from the tarball", { timeout }, async (t) => {
         await offline(`cd ${clone} && npm pack --pack-destination ../${project}`)
         await online(`cd ${project} && npm install --prefix . ./${name}-${version}.tgz`)
-        const output = await offline(`cd ${project} && node cluster.mjs`)
-        t.match(output, /^ticker runs on ([abc]), which now stops\nticker has moved to (?!\1)[abc]\n$/)
+        const { threeTerminals } = await import(pathToFileURL(join(root, 'scripts/release/tarball.mjs')).href)
+        writeFileSync(join(home, project, 'terminals.sh'), threeTerminals)
+        t.match(await offline(`cd ${project} && sh -e terminals.sh`), /^a leads$/m)
       })
     })
 })

@@ -133,11 +133,11 @@ t.test(
       'the leader finishes the release',
       async () => (await stacks.history('shop')).items[0]?.outcome === 'succeeded',
     )
-    // The rollback reruns version 3's migration job, which Knex refuses because the database already has migration 4.
+    // The rollback skips version 3's migration job, which Knex would refuse because the database already has migration 4.
     t.match(
       await change(buggyVersion, 3, async () => skein('rollback', 'shop')),
-      { output: /migration directory is corrupt/ },
-      'a rollback reports the failed rerun',
+      { code: 0, output: /shop_migrate does not run again/ },
+      'a rollback names the skipped migration',
     )
     await leave()
 

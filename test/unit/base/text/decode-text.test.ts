@@ -1,10 +1,8 @@
-/**
- * Tests `decodeText`, which detects a file's Unicode encoding and reports the numbers of lines with invalid bytes. A mark is a
- * byte-order mark.
- */
+/** Tests how a user's text is decoded, and which encodings are refused. A mark is a byte order mark. */
 import fc from 'fast-check'
 import t from 'tap'
-import { decodeText } from '../../../../lib/base/text/decode-text.js'
+import { decodeText, intactText, textOfFile, textOfStdin } from '../../../../lib/base/text/decode-text.js'
+import { folderInMemory } from '../../../../lib/runtime/files/folder.js'
 
 const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16()
 const utf32 = (text: string, write: 'writeUInt32LE' | 'writeUInt32BE'): Buffer => {
@@ -20,40 +18,45 @@ const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
   'UTF-8 with a mark': (text) => Buffer.from(`\uFEFF${text}`),
   'UTF-16, little end first': (text) => Buffer.from(`\uFEFF${text}`, 'utf16le'),
   'UTF-16, big end first': (text) => swapped(Buffer.from(`\uFEFF${text}`, 'utf16le')),
-  'UTF-32, little end first': (text) => utf32(`\uFEFF${text}`, 'writeUInt32LE'),
-  'UTF-32, big end first': (text) => utf32(`\uFEFF${text}`, 'writeUInt32BE'),
 }
 
 for (const [name, encode] of Object.entries(encodings)) {
   t.test(`${name}: any text survives a round trip`, (t) => {
-    // A leading NUL would turn the UTF-16 byte-order mark into that of UTF-32.
-    const text = fc.string({ unit: 'grapheme' }).map((each) => `A=${each}`)
-    fc.assert(
-      fc.property(text, (each) => {
-        const read = decodeText(encode(each))
-        return read.text === each && read.damaged.size === 0
-      }),
-      { examples: [['A=\uFFFD']] },
-    )
+    const text = fc.string({ unit: 'grapheme' }).filter((each) => !/[\0\uFFFD]/.test(each))
+    t.doesNotThrow(() => fc.assert(fc.property(text, (each) => intactText(decodeText(encode(`A=${each}`))) === `A=${each}`)))
     t.end()
   })
 }
 
-t.test('UTF-16 without a byte-order mark is detected by its zero bytes', (t) => {
-  const bytes = Buffer.from('AB=é\n', 'utf16le')
-  t.equal(decodeText(bytes).text, 'AB=é\n')
-  t.equal(decodeText(swapped(bytes)).text, 'AB=é\n')
+const pathsKept = (ignored: Buffer): readonly string[] =>
+  folderInMemory({ '.skeinignore': ignored, 'a.key': Buffer.of() }, { name: 'app', use: 'mount' }).entries.map(({ path }) => path)
+
+t.test('UTF-32, and UTF-16 without a mark, are refused with the cause', (t) => {
+  const [unmarked, why] = [Buffer.from('AB=é\n', 'utf16le'), 'has NUL bytes, like UTF-32, or UTF-16 without a byte order mark']
+  const wide = ['\uFEFFAB=é', 'AB=é'].flatMap((text) => [utf32(text, 'writeUInt32LE'), utf32(text, 'writeUInt32BE')])
+  for (const bytes of [unmarked, swapped(unmarked), ...wide]) {
+    t.throws(() => textOfFile(bytes, 'a.yaml', 'course'), { code: 'ERR_SKEIN_INVALID_OPTION', message: `a.yaml: ${why}` })
+    t.throws(() => textOfStdin(bytes, 'password'), { message: `password: standard input ${why}` })
+    t.throws(() => pathsKept(bytes), { code: 'ERR_SKEIN_INVALID_SPEC', message: `.skeinignore: ${why}` })
+  }
   t.end()
 })
 
-t.test('lines with invalid bytes are reported', (t) => {
-  const cases: readonly (readonly [name: string, bytes: Buffer, damaged: readonly number[]])[] = [
-    ['Windows-1252', Buffer.from('a\ncaf\u00e9\nb\n\u00fc', 'latin1'), [2, 4]],
-    ['a replacement character of its own', Buffer.from('a\n\uFFFD'), []],
-    ['UTF-16 with half a character', Buffer.from([0xff, 0xfe, 0x41, 0, 0x0a, 0, 0x42]), [2]],
-    ['UTF-32 beyond Unicode', Buffer.from([0xff, 0xfe, 0, 0, 0, 0, 0x11, 0]), [1]],
-    ['nothing', Buffer.alloc(0), []],
+t.test('the first line with invalid bytes is reported', (t) => {
+  const cases: readonly (readonly [name: string, bytes: Buffer, line: number])[] = [
+    ['Windows-1252', Buffer.from('a\ncaf\u00e9\nb\n\u00fc', 'latin1'), 2],
+    ['UTF-16 with half a character', Buffer.from([0xff, 0xfe, 0x41, 0, 0x0a, 0, 0x42]), 2],
+    ['UTF-16 with a lone surrogate', Buffer.from('\uFEFF\uD800', 'utf16le'), 1],
   ]
-  for (const [name, bytes, damaged] of cases) t.strictSame([...decodeText(bytes).damaged], damaged, name)
+  for (const [name, bytes, line] of cases)
+    t.throws(() => textOfStdin(bytes, 'password'), { message: `is not UTF-8 in line ${line}; save the file as UTF-8` }, name)
+  t.equal(intactText(decodeText(Buffer.from('a\n\uFFFD'))), 'a\n\uFFFD', 'a replacement character of its own')
+  t.equal(intactText(decodeText(Buffer.alloc(0))), '')
+  t.end()
+})
+
+t.test('.skeinignore may have invalid bytes in a comment, but not in a pattern', (t) => {
+  t.notMatch(pathsKept(Buffer.from('# clé\n*.key\n', 'latin1')).join(), 'a.key')
+  t.throws(() => pathsKept(Buffer.from('*.key\nclé\n', 'latin1')), { message: '.skeinignore: is not UTF-8 in line 2; save' })
   t.end()
 })

@@ -93,7 +93,7 @@ t.test('a stale response does not count as convergence', async (t) => {
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
-    const steps = converge(caller, clock, 'web', { timeoutMs: 3_000 })
+    const steps = converge(caller, clock, 'web', { deadlineMs: 3_000 })
     await steps.next()
     const end = steps.next().then(
       ({ value }) => value.phase,
@@ -131,7 +131,7 @@ t.test('a crash-looping service reports its last failure and where to find the l
     async *stream() {},
   } as unknown as ControlCaller
   const clock = new ManualClock()
-  const steps = converge(caller, clock, 'web', { timeoutMs: 1_000 })
+  const steps = converge(caller, clock, 'web', { deadlineMs: 1_000 })
   await steps.next()
   const end = t.rejects(steps.next(), {
     code: 'ERR_SKEIN_NOT_CONVERGED',
@@ -162,7 +162,7 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
-    const steps = converge(caller, clock, 'web', { timeoutMs: 1_000 })
+    const steps = converge(caller, clock, 'web', { deadlineMs: 1_000 })
     await steps.next()
     const end = steps.next().catch((error: Error) => error.message)
     await new Promise((resolve) => setImmediate(resolve))
@@ -210,6 +210,6 @@ t.test('converge accepts a timeout above the limit for calls', async (t) => {
     },
     async *stream() {},
   } as unknown as ControlCaller
-  await t.rejects(converge(caller, new ManualClock(), 'web', { timeoutMs: 7_200_000 }).next(), { message: 'enough' })
+  await t.rejects(converge(caller, new ManualClock(), 'web', { deadlineMs: 7_200_000 }).next(), { message: 'enough' })
   t.same(deadlines, [3_600_000])
 })

@@ -50,41 +50,34 @@ t.test('several services are followed over one watch, and a failure hides none o
 })
 
 t.test('a service counts as converged once its tasks have run for the monitor period of a rolling update', async (t) => {
-  // Without `knowsPages`, the fake acts like a manager of release 0.1.0, whose task lists have no pages and no timestamp. The
-  // monitor period, for which a task must stay up, is 5 s by default.
-  for (const knowsPages of [true, false]) {
-    const tables = new FakeTables()
-    tables.knowsPages = knowsPages
-    tables.services = [serviceOf('web')]
-    tables.tasks = [taskOf('web', 1, { updatedAt: new Date(tables.clock.wallMs()) })]
-    const { messages } = followInBackground(tables, [converged('web')])
-    await tables.pass(2_000)
-    tables.tasks = [taskOf('web', 1, { observed: 'failed' })]
-    await tables.pass(1_000)
-    tables.tasks = [taskOf('web', 1, { generation: 2, updatedAt: new Date(tables.clock.wallMs()) })]
-    await tables.pass(4_900)
-    t.same(messages, [], 'a version that dies after 2 s is no success')
-    await tables.pass(100)
-    await tables.pass(0)
-    t.same(messages, ['web reached', 'end'])
-  }
+  // The monitor period, for which a task must stay up, is 5 s by default.
+  const tables = new FakeTables()
+  tables.services = [serviceOf('web')]
+  tables.tasks = [taskOf('web', 1, { updatedAt: new Date(tables.clock.wallMs()) })]
+  const { messages } = followInBackground(tables, [converged('web')])
+  await tables.pass(2_000)
+  tables.tasks = [taskOf('web', 1, { observed: 'failed' })]
+  await tables.pass(1_000)
+  tables.tasks = [taskOf('web', 1, { generation: 2, updatedAt: new Date(tables.clock.wallMs()) })]
+  await tables.pass(4_900)
+  t.same(messages, [], 'a version that dies after 2 s is no success')
+  await tables.pass(100)
+  await tables.pass(0)
+  t.same(messages, ['web reached', 'end'])
 })
 
-t.test('a removal is complete when the last process has ended, also with a 0.1.0 manager', async (t) => {
-  for (const knowsPages of [true, false]) {
-    const tables = new FakeTables()
-    tables.knowsPages = knowsPages
-    // A new service has reused the name.
-    tables.services = [serviceOf('web', { id: 'id-new' })]
-    tables.tasks = [taskOf('web', 1, { desired: 'remove' }), taskOf('web', 1, { service: 'id-new' })]
-    const { messages, all } = followInBackground(tables, [{ type: 'removed', service: 'id-web' }])
-    await tables.pass(90_000)
-    t.same(messages, [], 'a process that takes its time to stop is waited for')
-    t.match(all.at(-1), { progress: { ending: [{ name: 'web.1', node: 'w1', state: 'running' }] } })
-    tables.tasks = tables.tasks.slice(1)
-    await tables.pass(0)
-    t.same(messages, ['id-web reached', 'end'])
-  }
+t.test('a removal is complete when the last process has ended', async (t) => {
+  const tables = new FakeTables()
+  // A new service has reused the name.
+  tables.services = [serviceOf('web', { id: 'id-new' })]
+  tables.tasks = [taskOf('web', 1, { desired: 'remove' }), taskOf('web', 1, { service: 'id-new' })]
+  const { messages, all } = followInBackground(tables, [{ type: 'removed', service: 'id-web' }])
+  await tables.pass(90_000)
+  t.same(messages, [], 'a process that takes its time to stop is waited for')
+  t.match(all.at(-1), { progress: { ending: [{ name: 'web.1', node: 'w1', state: 'running' }] } })
+  tables.tasks = tables.tasks.slice(1)
+  await tables.pass(0)
+  t.same(messages, ['id-web reached', 'end'])
 })
 
 t.test('a node is drained when nothing runs on it; tasks of a node that is down are named and not waited for', async (t) => {
@@ -139,7 +132,7 @@ t.test('the pause after a slow poll does not delay the timeout', async (t) => {
   tables.tasks = [taskOf('web', 1, { observed: 'starting' })]
   tables.listsForMs = 2_000
   const beganMs = tables.clock.now()
-  const { messages } = followInBackground(tables, [converged('web')], { timeoutMs: 8_000 })
+  const { messages } = followInBackground(tables, [converged('web')], { deadlineMs: 8_000 })
   while (messages.length < 2) await tables.pass(100)
   t.same(messages, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.ok(tables.clock.now() - beganMs <= 10_000, `after ${tables.clock.now() - beganMs} ms`)

@@ -33,11 +33,11 @@ t.test('a call proceeds with a number as its options, and warns once', async (t)
     ['services.hold', 'forMs', () => services.hold('web', number)],
     ['services.rollback', 'to', () => services.rollback('web', number)],
     ['nodes.drain', 'timeoutMs', () => nodes.drain('w1', number)],
-    ['services.converge', 'timeoutMs', () => void services.converge('web', number)],
+    ['services.converge', 'deadlineMs', () => void services.converge('web', number)],
     ['services.logs', 'tail', () => services.logs('web', number)],
     ['tasks.logs', 'tail', () => tasks.logs('web.1', number)],
     ['watch', 'since', () => watch(number)],
-    ['follow', 'timeoutMs', () => follow([], number)],
+    ['follow', 'deadlineMs', () => follow([], number)],
   ] as const
   for (const [name, option, call] of calls) {
     await call()

@@ -9,16 +9,9 @@ import {
   progressOfService,
   progressOfShutdown,
   trialLeftMs,
-  trialMs,
 } from '../../../../lib/control/client/follow/progress.js'
-import { trialMs as updaterTrialMs } from '../../../../lib/control/orchestrator/legacy/rolling-update.js'
 import type { Task } from '../../../../lib/protocol/contract/tasks.js'
 import { serviceOf, taskOf } from './tables.js'
-
-t.test('the trial period equals that of a rolling update', (t) => {
-  t.equal(trialMs, updaterTrialMs)
-  t.end()
-})
 
 /**
  * `is` is the expected summary: `reached` or `open` (not yet reached), followed by the tasks that are still stopping (`ends`),

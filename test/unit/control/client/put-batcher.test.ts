@@ -1,7 +1,6 @@
 /**
  * Tests `PutBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. A put resolves to the key's
- * version, which is its index in the Raft log. The setup uses two indexes, so versions start at 3. `sent` lists the RPC methods
- * that reach the manager.
+ * version, which is its index in the Raft log. `sent` lists the RPC methods that reach the manager.
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
@@ -23,44 +22,34 @@ import { Store } from '../../../../lib/protocol/store/index.js'
 const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'proposals' })
 
 /**
- * A KV client that calls a manager's real handlers through a batcher. `faults` fails proposals by request id, and calls by
- * method.
+ * A KV client that calls a manager's real handlers through a batcher. `faults` fails proposals by request id.
  */
 async function setUp(faults: Record<string, Error> = {}) {
   const [clock, sent] = [new ManualClock(), [] as string[]]
   const store: Store = await Store.open({
     clock,
     random: seededRandom(1),
-    propose: async (data, { requestId }) => {
+    propose: async (data, { requestId, more = [] }) => {
       if (requestId in faults) throw faults[requestId]
-      return store.apply(data, { index: store.appliedIndex + 1 })
+      return [data, ...more].map((entry) => store.apply(entry, { index: store.appliedIndex + 1 })).at(-1)!
     },
   })
   const handlers = kvHandlers(store, writerOf(store))
   const call = async (method: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
     sent.push(method)
-    if (method in faults) throw faults[method]
     return await handlers[method](readParams(method, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
-  const kv = kvOver(
-    new PutBatcher({ call } as unknown as ControlCaller, clock),
-    clock,
-    new OptionWarnings(silentLogger),
-    undefined,
-  )
-  // The first concurrent puts make the batcher check whether the manager supports `kv.puts`.
-  await Promise.allSettled([kv.put('', ''), kv.put('', '')])
-  sent.length = 0
+  const kv = kvOver(new PutBatcher({ call } as unknown as ControlCaller), clock, new OptionWarnings(silentLogger), undefined)
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
-  return { kv, putAll, sent, clock, store }
+  return { kv, putAll, sent, store }
 }
 
 t.test('concurrent puts share a call, and each gets its own version or error', async (t) => {
   const { putAll, sent } = await setUp()
   const rejected = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
-  t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, rejected, { value: 6 }])
+  t.match(await putAll('a', 'b', '', 'c'), [{ value: 1 }, { value: 2 }, rejected, { value: 4 }])
   t.same(sent, ['kv.puts'])
-  t.match(await putAll('c'), [{ value: 6 }], 'an unbatched retry gets the result of the batched put')
+  t.match(await putAll('c'), [{ value: 4 }], 'an unbatched retry gets the result of the batched put')
 })
 
 t.test('calls keep their order, and a reused buffer keeps each value', async (t) => {
@@ -87,7 +76,7 @@ t.test('a put is sent alone if it is large, conditional or abortable, or has a d
 t.test('any number of puts is split into batches that a manager accepts', async (t) => {
   const { kv, sent } = await setUp()
   const versions = await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`k${at}`, 'v')))
-  t.ok(versions.every((version, at) => version === at + 3))
+  t.ok(versions.every((version, at) => version === at + 1))
   t.equal(sent.length, 4)
   sent.length = 0
   await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
@@ -106,32 +95,6 @@ t.test('a partly written batch is never reported as refused', async (t) => {
   t.match(none, [{ reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
 })
 
-const unknownMethod = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
-
-t.test('a manager of an earlier release gets each put alone and in order, and is asked again after a minute', async (t) => {
-  const faults: Record<string, Error> = { 'kv.puts': unknownMethod }
-  const { kv, putAll, sent, clock, store } = await setUp(faults)
-  await Promise.all([putAll('a', 'b', 'c'), kv.delete('c')])
-  t.same(sent.splice(0), ['kv.put', 'kv.put', 'kv.put', 'kv.delete'])
-  t.equal(store.view().key('c'), undefined)
-  delete faults['kv.puts']
-  clock.advance(60_000)
-  await putAll('d', 'e', 'f')
-  sent.length = 0
-  await putAll('g', 'h', 'i')
-  t.same(sent, ['kv.puts'])
-})
-
-t.test(
-  'when a manager without kv.puts takes over, puts are resent singly, and a refusal leaves the outcome unknown',
-  async (t) => {
-    const faults: Record<string, Error> = { 'id c': busy }
-    const { putAll } = await setUp(faults)
-    faults['kv.puts'] = unknownMethod
-    t.match(await putAll('a', 'b', 'c'), [{ value: 3 }, { value: 4 }, { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' } }])
-  },
-)
-
 t.test('a malformed batch is refused', async (t) => {
   const value = Uint8Array.of(1)
   // A valid entry is `[requestId, key, bytes]`.
@@ -143,20 +106,16 @@ t.test('while a put awaits its response, the puts of separate callbacks share a 
   const [sent, responded] = [[] as string[], deferred()]
   const call = async (method: string, { puts }: { puts?: unknown[] }) => {
     sent.push(`${method} ${puts?.length ?? 1}`)
-    if (puts?.length !== 0) await responded.promise
+    await responded.promise
     return puts?.map(() => 1) ?? 1
   }
-  const batcher = new PutBatcher({ call } as unknown as ControlCaller, new ManualClock())
+  const batcher = new PutBatcher({ call } as unknown as ControlCaller)
   const put = (key: string) => batcher.call('kv.put', { key, value: new Uint8Array() }, { requestId: key, deadlineMs: 1_000 })
   const puts = ['a', 'b', 'c', 'd', 'e'].map((key) => setImmediate(key).then(put))
   await setImmediate()
   await setImmediate()
-  // Each entry is the method and its number of puts. The empty batch checks whether the manager supports `kv.puts`.
-  t.same(
-    sent,
-    ['kv.put 1', 'kv.put 1', 'kv.puts 0', 'kv.put 1', 'kv.puts 2'],
-    'batching starts once the manager is known to support it',
-  )
+  // Each entry is the method and its number of puts.
+  t.same(sent, ['kv.put 1', 'kv.puts 4'])
   responded.resolve()
   t.same(await Promise.all(puts), [1, 1, 1, 1, 1])
 })

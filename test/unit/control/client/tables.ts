@@ -57,13 +57,11 @@ export class FakeTables implements ControlCaller {
   watches = 0
   /** How long a list of tasks takes. */
   listsForMs = 0
-  /** Set to false to act like release 0.1.0, which has no paging and cannot filter tasks by a removed service. */
-  knowsPages = true
   #notify: (() => void) | undefined
 
-  readonly call = (async (method: string, params: { ref?: string; service?: string; node?: string; after?: string }) => {
+  readonly call = (async (method: string, params: { ref?: string; service?: string; node?: string }) => {
     this.requests.push(method)
-    const { ref, service, node, after } = params
+    const { ref, service, node } = params
     const find = <T extends { readonly id: string; readonly name: string }>(
       kind: string,
       items: readonly T[],
@@ -76,11 +74,9 @@ export class FakeTables implements ControlCaller {
     if (method === 'services.get') return find('service', this.services)
     if (method === 'nodes.get') return find('node', this.nodes)
     if (this.listsForMs > 0) this.clock.advance(this.listsForMs)
-    if (after !== undefined && !this.knowsPages)
-      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'after: unknown key', { option: 'after' })
     const fitting = this.tasks.filter((task) => task.service === (service ?? task.service) && task.node === (node ?? task.node))
-    if (service !== undefined && (fitting.length === 0 || !this.knowsPages)) find('service', this.services, service)
-    return { items: fitting, version: 1, stale: false, ...(this.knowsPages && { atMs: this.clock.wallMs() }) }
+    if (service !== undefined && fitting.length === 0) find('service', this.services, service)
+    return { items: fitting, version: 1, stale: false, atMs: this.clock.wallMs() }
   }) as unknown as ControlCaller['call']
 
   readonly stream = ((method: string, _params: unknown, signal: AbortSignal) =>

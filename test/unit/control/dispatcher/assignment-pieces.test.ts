@@ -26,7 +26,7 @@ function messageOf(specBytes: readonly number[], tasks: number, removed: number)
 }
 
 /** Encodes and decodes each item, with a limit of 1 MiB, and joins the pieces into messages. */
-async function joined(items: readonly (AssignmentPiece | Assignments)[]): Promise<Assignments[]> {
+async function joined(items: readonly AssignmentPiece[]): Promise<Assignments[]> {
   async function* link() {
     for (const item of items) yield decode(encode(item), 2 ** 20) as AssignmentPiece
   }
@@ -51,7 +51,6 @@ t.test('a spec is sent once, however many tasks use it', async (t) => {
   t.equal(pieces.flatMap(({ specs }) => specs).length, 1)
 })
 
-t.test('unsplit messages from an older manager are passed on, and a truncated message is not applied', async (t) => {
-  t.same(await joined([messageOf([1], 2, 1)]), [messageOf([1], 2, 1)])
+t.test('a truncated message is not applied', async (t) => {
   t.same(await joined([...piecesOf(messageOf([1], 5_000, 0))].slice(0, -1)), [])
 })

@@ -10,7 +10,7 @@ import { taskId } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { Catalog } from '../../../../lib/runtime/discovery/index.js'
 import { namesOn } from '../../../../lib/runtime/discovery/service-names.js'
-import { description, found, node, openHarness } from '../../protocol/store/harness.js'
+import { description, found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 const [id, nodeId] = ['web000000000', 'node00000000']
 const spec = { name: 'web', task: { command: ['work'] }, ports: [{ published: 80 }] }
@@ -21,8 +21,8 @@ const spec = { name: 'web', task: { command: ['work'] }, ports: [{ published: 80
  */
 async function cluster(replicas: number, task: object = spec.task) {
   const { store, submit } = await openHarness()
-  await submit(found)
-  await submit({ op: 'cluster.level', level: 3 }, ...node(nodeId))
+  await submit(found, newestLevel)
+  await submit(...node(nodeId))
   const source = new CatalogSource()
   store.onChange((changes) => void source.apply(store.view(), changes))
   const [next, table] = [source.reader(), new Catalog()]
@@ -133,7 +133,6 @@ t.test('a path keeps its access rule while a task of the version that had the ru
     return table.service(id)?.routes?.flatMap(({ path, allow }) => (allow ? path : []))
   }
   const update = (changes: object) => guardedAfter({ op: 'service.update', id, spec: { ...spec, ...changes } })
-  await submit({ op: 'cluster.level', level: 6 })
   await update({ routes: [site, admin] })
   t.same(await update({ routes: [site] }), [], 'an access rule is removed at once if no task has to be replaced')
   await update({ routes: [site, admin] })
@@ -162,4 +161,25 @@ t.test('a container gets traffic only as a last resort while its engine is down,
     follow()
     t.match(table.ready(id), [{ isFailing }], docker.trouble)
   }
+})
+
+t.test('a service with only the variable PORT is in the catalog, except while a node of 0.10.0 is up', async (t) => {
+  const { submit, table, follow } = await cluster(1)
+  const entryAfter = async (...ops: Op[]) => {
+    await submit(...ops)
+    follow()
+    return [table.service(id)?.envPort, table.snapshot().tasks.length]
+  }
+  const withPort = (PORT: string): Op => ({
+    op: 'service.update',
+    id,
+    spec: { name: 'web', task: { ...spec.task, env: { PORT } } },
+  })
+  const other = 'other0000000'
+  const old = { ...description, software: { ...description.software, level: 10 } }
+  t.same(await entryAfter(withPort('3000')), [3000, 1])
+  t.same(await entryAfter(...node(other)), [3000, 1], 'a node that has not registered changes nothing')
+  t.same(await entryAfter({ op: 'node.status', id: other, state: 'ready', message: '', description: old }), [undefined, 0])
+  t.same(await entryAfter({ op: 'node.status', id: other, state: 'down', message: '' }), [3000, 1])
+  t.same(await entryAfter(withPort('/tmp/socket')), [undefined, 0])
 })

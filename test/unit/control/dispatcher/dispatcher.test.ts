@@ -560,30 +560,3 @@ t.test('a node that left is down, but may report its tasks until it registers ag
   await t.rejects(report(a, session, [end]), invalid)
   await dispatcher.stop()
 })
-
-// If a cluster's only manager is restored from a VM snapshot, it reuses task ids. A worker of an older release cannot tell two
-// tasks with one id apart, so tasks assigned in this term are withheld until it has received its full task list.
-t.test('a single manager sends an older worker new tasks only once it has dropped earlier tasks with the same ids', async (t) => {
-  const { dispatcher, open, report, submit, view } = await setUp()
-  const manager = { id: 'node00000003', name: 'm', availability: 'active', labels: {}, address: 'm:1', raftId: 1 } as const
-  await submit({ op: 'node.create', role: 'manager', ...manager }, { op: 'tasks.assign', tasks: [1], nodes: [a] })
-  dispatcher.start()
-  await open(a)
-  await submit({ op: 'tasks.assign', tasks: [2], nodes: [a] })
-  const [known, reused] = ['service00001.1.1', 'service00001.2.1']
-  const earlier = { id: reused, state: 'complete', message: 'of the task before the restore', exitCode: 0 } as const
-  const { session } = await open(a, { ...hello, reports: [earlier] })
-  await dispatcher.beat(a, session)
-  const stream = dispatcher.assignments(a, session, never)
-  const nextIds = async () => ((await stream.next()).value as Assignments).set.map(({ id }) => id)
-  t.same(await nextIds(), [known], 'the full list makes the worker drop the earlier task')
-  await report(a, session, [earlier, { id: known, state: 'running', message: '' }])
-  t.same([view.taskById(known)?.observed, view.taskById(reused)?.observed], ['running', 'assigned'])
-
-  await dispatcher.beat(a, session)
-  t.same(await nextIds(), [reused])
-  await report(a, session, [earlier])
-  t.equal(view.taskById(reused)?.observed, 'complete', 'now the report is about the new task')
-  await stream.return()
-  await dispatcher.stop()
-})

@@ -10,14 +10,14 @@ import { canAdvance, isTerminal, type TaskState, taskId } from '../../../../lib/
 import type { TaskReport } from '../../../../lib/protocol/contract/peers/session.js'
 import { reportedStates } from '../../../../lib/protocol/contract/peers/session.js'
 import { loadPeriodMs, readTaskRow } from '../../../../lib/protocol/contract/peers/worker-rows.js'
-import { found, node, openHarness, service } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness, service } from '../../protocol/store/harness.js'
 
 const nodes = ['node00000001', 'node00000002', 'node00000003']
 
 /** A store with six tasks: 1 and 2 are on the first node, 3 and 4 on the second, and the rest are unassigned. */
 async function setUp() {
   const harness = await openHarness()
-  await harness.submit(found, ...nodes.flatMap((id) => node(id)), ...service('service00001', 'web', 6))
+  await harness.submit(found, newestLevel, ...nodes.flatMap((id) => node(id)), ...service('service00001', 'web', 6))
   await harness.submit(...nodes.map((id) => ({ op: 'node.status', id, state: 'ready', message: '' }) as const))
   await harness.submit({ op: 'tasks.assign', tasks: [1, 2, 3, 4], nodes: [nodes[0], nodes[0], nodes[1], nodes[1]] as string[] })
   return { ...harness, view: harness.store.view() }

@@ -18,7 +18,7 @@ function registered() {
   const reached: number[] = []
   const marks: ReportWatermarks = new ReportWatermarks(0, () => reached.push(marks.untilMs('n')))
   marks.registered('n', 0, 900)
-  return { marks, reached, beat: (atMs: number) => marks.beat('n', atMs, 900) }
+  return { marks, reached, beat: (atMs: number) => marks.beat('n', atMs, 900, { lagMs: 0, gaps: [] }) }
 }
 
 t.test('a requested time is confirmed by two heartbeats right after it', async (t) => {
@@ -50,18 +50,8 @@ t.test('the watermark does not advance past a report in flight, or the report th
   t.equal(marks.untilMs('n'), 900, 'a rejected report has yet to be sent again')
 })
 
-t.test('heartbeats confirm nothing while the worker may be waiting for its engine', async (t) => {
-  const { marks, reached, beat } = registered()
-  marks.request('n', 1_000)
-  // A worker waits for an unresponsive Docker engine before it reports the tasks as failed, so the next 6.5 s confirm nothing.
-  marks.recordDriverTrouble('n', 0)
-  for (let atMs = 1_000; atMs <= 8_000; atMs += 1_000) beat(atMs)
-  t.strictSame(reached, [7_000])
-})
-
-t.test('a heartbeat with lagMs confirms the time up to the last answered ping, even while a driver has trouble', async (t) => {
+t.test('a heartbeat with lagMs confirms the time up to the last answered ping', async (t) => {
   const { marks, beat } = registered()
-  marks.recordDriverTrouble('n', 0)
   beat(900)
   marks.beat('n', 1_800, 900, { lagMs: 0, gaps: [] })
   marks.beat('n', 2_700, 900, { lagMs: 600, gaps: [] })
@@ -76,7 +66,7 @@ t.test('a gap gets the wider bounds, wakes the planners when it opens and closes
   report(1_800, { beganAgoMs: 500 })
   report(2_700, { beganAgoMs: 1_400 })
   marks.registered('n', 3_000, 900)
-  beat(3_900)
+  marks.beat('n', 3_900, 900)
   // The worker measured the ages at some time between two heartbeats. To be safe, a gap's start counts back from the earlier one
   // (900 - 500), and its end from the later one (4,800 - 300).
   t.strictSame([marks.gapsOn('n').get('a'), reached.length], [{ sinceMs: 400, why: 'away' }, 1])
@@ -84,7 +74,7 @@ t.test('a gap gets the wider bounds, wakes the planners when it opens and closes
   report(5_700, { beganAgoMs: 4_400, endedAgoMs: 1_200 })
   t.strictSame([marks.gapsOn('n').get('a'), reached.length], [{ sinceMs: 400, untilMs: 4_500, why: 'away' }, 2])
   for (const atMs of [6_600, 7_500, 8_400]) beat(atMs)
-  t.equal(marks.gapsOn('n').size, 0, 'a worker that has gone back to an earlier release has no gaps')
+  t.equal(marks.gapsOn('n').size, 0, 'a gap that the heartbeats omit is forgotten')
 })
 
 t.test('the gap of a task that has ended stays until that end is recorded', async (t) => {

@@ -11,10 +11,8 @@ import type { ProblemContext } from '../../../../lib/control/manager/problem-con
 import { findSwitches } from '../../../../lib/features/routes/switch-problems.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import { acmeSecretName, type Route, routeKey } from '../../../../lib/model/traffic/http-route.js'
-import type { Op } from '../../../../lib/protocol/store/command.js'
-import { levelRejection } from '../../../../lib/protocol/store/level-reached.js'
 import { ServedSite } from '../../../support/served-site.js'
-import { found, node, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 const [host, nodeId] = ['shop.test', 'node00000000']
 const [staff, users, allow] = [{ secret: 'staff' }, { secret: 'users' }, ['10.0.0.0/8']]
@@ -31,14 +29,13 @@ interface Write {
 }
 
 /**
- * A cluster in which `web` runs with these routes. Pending routes need feature level 7; a lower level means that some manager
- * runs an older release. `write` creates or updates a service. `at(path)` returns how a request would be routed, and
+ * A cluster in which `web` runs with these routes.
+ * `write` creates or updates a service. `at(path)` returns how a request would be routed, and
  * `who(...paths)` the service's name and access rules for each path. The route `{}` covers the whole host.
  */
-async function shop(first: readonly Route[], level = 7) {
+async function shop(first: readonly Route[]) {
   const { store, submit } = await openHarness()
-  await submit(found)
-  await submit({ op: 'cluster.level', level }, ...node(nodeId))
+  await submit(found, newestLevel, ...node(nodeId))
   const site = new ServedSite(store)
   const secret = (name: string) =>
     submit({ op: 'secret.create', id: idOf(name), name, labels: {}, sealed: new Uint8Array(64).fill(1) })
@@ -90,19 +87,11 @@ t.test('a pending path admits nobody if the access rules of both routes cannot b
   }
 })
 
-t.test('a route applies at once if it needs no new tasks, or below feature level 7', async (t) => {
+t.test('a route applies at once if it needs no new tasks', async (t) => {
   const { write, who } = await shop([{}])
   await write('api', [{ host: 'api.test' }])
   await write('api', [{ path: '/api' }])
   t.same(who('/api'), ['api'])
-  const old = await shop([{}], 6)
-  await old.write('api', [{ path: '/api' }])
-  t.same(old.who('/api'), ['api'])
-  const create = { op: 'service.create', id: idOf('next'), spec: { name: 'next', task: { image: 'one' } } } as const
-  const rejectionOf = (op: Op) => levelRejection(old.store.view().cluster, [], [op])?.error.message
-  t.match(rejectionOf({ ...create, handover: { keeps: [] } }), /a handover.*level 7/)
-  const routes = [{ host: '*.shop.test', tls: 'acme', assets: '/assets' }] as const
-  t.match(rejectionOf({ ...create, spec: { ...create.spec, routes } }), /routes.assets.*level 7/)
   await t.rejects(write('api', [{ path: '/api', assets: '/assets' }]), /expected a path below \/api/)
 })
 

@@ -37,16 +37,16 @@ t.test('failureTolerance agrees with a brute-force search, in every network of u
 
 /**
  * The survey of the leader n0, with the voters n0 to n2. Add a node to a set to give it a fault: `closed` accepts no new
- * connections, `frozen` responds to nothing, `unlinked` has no connection to the leader, and `older` runs an earlier release.
+ * connections, `frozen` responds to nothing, and `unlinked` has no connection to the leader.
  * `reported` is what each node was last told about its own reachability.
  */
 function surveyOf(size: number) {
   const clock = new ManualClock()
   const ids = Array.from({ length: size }, (_, at) => `n${at}`)
   const nodes = new Map(ids.map((id) => [id, { id, name: id, address: `${id}:1`, state: 'ready', version: 1 }]))
-  const [closed, older, unlinked, frozen] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
+  const [closed, unlinked, frozen] = [new Set<string>(), new Set<string>(), new Set<string>()]
   const reported = new Map<string, DialRequest['own']>()
-  const counts = { dials: 0, calls: 0, linksOfOlder: 3 }
+  const counts = { dials: 0, calls: 0 }
   const requestDial = async ({ node, targets, own }: DialRequest) => {
     counts.calls++
     counts.dials += targets.length
@@ -58,7 +58,7 @@ function surveyOf(size: number) {
     clock,
     requestDial,
     pool: {
-      link: (id: string) => (id === 'n0' || unlinked.has(id) ? undefined : { version: older.has(id) ? 5 : 6 }),
+      link: (id: string) => (id === 'n0' || unlinked.has(id) ? undefined : {}),
       observe: () => () => undefined,
       call: async (id: string, method: string, request: DialRequest) =>
         method === 'agent.dial' ? requestDial(request) : !frozen.has(id),
@@ -67,7 +67,6 @@ function surveyOf(size: number) {
       view: () => ({ nodes: () => nodes.values(), node: (id: string) => nodes.get(id) }),
       onChange: () => () => undefined,
     },
-    forward: async () => ({ quorum: { reachable: counts.linksOfOlder } }),
     leaderNode: () => 'n0',
     voters: () => ids.slice(0, 3),
     responsive: () => ids.slice(0, 3),
@@ -85,7 +84,7 @@ function surveyOf(size: number) {
     }
     return most
   }
-  return { survey, closed, older, unlinked, frozen, reported, counts, pass }
+  return { survey, closed, unlinked, frozen, reported, counts, pass }
 }
 
 t.test('1,000 nodes are tried within 100 s, and then cost the whole cluster about four dials a second', async (t) => {
@@ -149,16 +148,4 @@ t.test('a refused role change blames the port only if the node does not lag', as
     await t.rejects(checkDiallable(deps, node('n3')), { message })
     await t.rejects(checkOthersLinked(deps, { node } as unknown as StoreView, node('n0')), { message })
   }
-})
-
-t.test('voters of an older release are judged by the count of their links', async (t) => {
-  const { survey, older, counts, pass } = surveyOf(3)
-  // An older release cannot dial on request. Its status only says how many voters it reaches (`linksOfOlder`).
-  older.add('n1').add('n2')
-  t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 1, unknown: true })
-  await pass(1)
-  t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 1 })
-  counts.linksOfOlder = 2
-  await pass(31)
-  t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 0, why: 'n1 and n2 cannot dial each other' })
 })

@@ -11,7 +11,7 @@ import { Dispatcher } from '../../../../lib/control/dispatcher/index.js'
 import { Reconciler } from '../../../../lib/control/orchestrator/index.js'
 import { sharedStorage } from '../../../../lib/peer/directory/shared-storage.js'
 import { Agent } from '../../../../lib/runtime/agent/index.js'
-import { found, node, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 import { FakeDriver } from '../../runtime/agent/fakes.js'
 
 const a = 'node00000001'
@@ -19,7 +19,7 @@ const b = 'node00000002'
 
 async function setUp(t: { teardown(action: () => unknown): void }) {
   const { store, clock, submit } = await openHarness()
-  await submit(found)
+  await submit(found, newestLevel)
   const dispatcher = new Dispatcher({
     store,
     clock,

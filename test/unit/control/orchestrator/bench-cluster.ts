@@ -3,7 +3,9 @@
  * tables to operations). There is no Raft, network or worker: the test sets the time and reports the task states. A slot is one
  * replica, and its tasks are numbered by generation.
  */
+
 import { isSkeinError } from '../../../../lib/base/errors.js'
+import { firstReleaseOf, releaseLevel } from '../../../../lib/base/version.js'
 import {
   isAway,
   type NodeSilence,
@@ -14,6 +16,7 @@ import {
   planServices,
 } from '../../../../lib/control/orchestrator/index.js'
 import { defaultClusterSettings } from '../../../../lib/model/cluster.js'
+import { ownSoftware } from '../../../../lib/model/level.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { type Task, type TaskState, taskStateRank } from '../../../../lib/model/tasks/task.js'
@@ -36,7 +39,7 @@ export interface NodeShape {
   readonly os?: string
   readonly arch?: string
   readonly generic?: Readonly<Record<string, number>>
-  /** The feature level that the node's release supports. Default: it reports none. */
+  /** The feature level that the node's release supports. Default: that of this release. */
   readonly supports?: number
 }
 
@@ -55,10 +58,10 @@ export class BenchCluster {
   #index = 0
 
   /**
-   * `taskHistory` is the number of ended tasks kept for each slot. `level` is the cluster's feature level, which enables the
-   * behaviour of later releases.
+   * `taskHistory` is the number of ended tasks kept for each slot. `level` is the cluster's feature level. Only tests of upgrades
+   * and of old stored data set it.
    */
-  constructor({ taskHistory = defaultClusterSettings.taskHistory, level = 2 } = {}) {
+  constructor({ taskHistory = defaultClusterSettings.taskHistory, level = releaseLevel } = {}) {
     const settings = { ...defaultClusterSettings, taskHistory }
     this.apply({ op: 'cluster.found', id: 'cluster00000', access: someAccess, settings }, { op: 'cluster.level', level })
   }
@@ -97,7 +100,7 @@ export class BenchCluster {
       resources: { cpuNanos: cpus * 1e9, memoryBytes },
       drivers: [...(rest.drivers ?? ['process'])],
       ...(rest.generic && { generic: rest.generic }),
-      ...(rest.supports && { software: { version: `0.${rest.supports}.0`, level: rest.supports } }),
+      software: rest.supports === undefined ? ownSoftware : { version: firstReleaseOf(rest.supports), level: rest.supports },
     }
     this.apply({ op: 'node.status', id, state: 'ready', message: 'registered', description })
     return id
@@ -195,6 +198,11 @@ export class BenchCluster {
     let step = steps.next()
     while (!step.done) step = steps.next()
     if (step.value.length > 0) throw new Error('an ended task keeps its room after planning has come to rest')
+  }
+
+  /** Like `pass`, but leaves out the operations that only keep the records of rollouts and good versions. */
+  passOverTasks(): readonly Op[] {
+    return this.pass().filter(({ op }) => !op.startsWith('rollout.') && op !== 'service.proved')
   }
 
   /** Plans and moves tasks on live nodes to their desired states until nothing changes. Time does not advance. */

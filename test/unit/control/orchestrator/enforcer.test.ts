@@ -51,6 +51,8 @@ t.test('changed constraints move tasks by rolling update, not by eviction', asyn
   cluster.apply({ op: 'node.update', id: 'n00000000000', labels: { disk: 'nvme' } })
   cluster.update(web, { replicas: 3, placement: { constraints: ['node.labels.disk == nvme'] } })
   cluster.plan()
+  cluster.obey()
+  cluster.plan()
   t.equal(cluster.running(web).length, 2, 'one at a time')
   t.equal(
     cluster.tasks(web).some(({ observed }) => observed === 'rejected'),
@@ -65,7 +67,7 @@ t.test('a task kept through a placement change is judged by the new placement', 
   const node = cluster.meantToRun(web)[0]?.node as string
   cluster.update(web, { placement: { constraints: ['node.role == worker'] }, restart: { attemptsMax: 1, delayMs: 60_000 } })
   cluster.apply({ op: 'node.update', id: node, labels: { disk: 'hdd' } })
-  t.same(cluster.pass(), [])
+  t.same(cluster.passOverTasks(), [])
 })
 
 t.test('tasks kept through a placement change are later updated one at a time', async (t) => {
@@ -88,7 +90,7 @@ t.test('tasks kept through a placement change are later updated one at a time', 
     cluster.plan()
     least = Math.min(least, cluster.running(web).length)
     cluster.nowMs += 1_000
-  } while (cluster.obey() || cluster.wakeAtMs() !== undefined)
+  } while (cluster.obey() || cluster.planOnly().length > 0 || cluster.wakeAtMs() !== undefined)
   t.equal(least, 2)
   t.ok(cluster.running(web).every(({ specVersion }) => specVersion === 3))
 })

@@ -1,6 +1,6 @@
 /**
- * The harness for tests of jobs and global services: a simulated cluster, by default at feature level 3, that also runs the
- * planner which starts job runs. To "settle" is to run the planners and move tasks to their desired states until nothing changes.
+ * The harness for tests of jobs and global services: a simulated cluster that also runs the planner
+ * which starts job runs. To "settle" is to run the planners and move tasks to their desired states until nothing changes.
  */
 
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
@@ -15,9 +15,8 @@ export class JobCluster extends BenchCluster {
   /** How far the wall clock is behind the leader's time. */
   behindMs = 0
 
-  constructor(nodes = 3, level = 3) {
+  constructor(nodes = 3) {
     super()
-    this.apply({ op: 'cluster.level', level })
     this.nodes(nodes)
   }
 

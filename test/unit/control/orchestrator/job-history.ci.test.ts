@@ -1,7 +1,7 @@
 /**
  * Tests the history and events of job runs (executions), and their deadlines, suspension and draining.
  *
- * In the simulated `JobCluster(nodes, featureLevel)`, `after(ms)` jumps ahead and then plans, `end` finishes a service's running
+ * In the simulated `JobCluster(nodes)`, `after(ms)` jumps ahead and then plans, `end` finishes a service's running
  * tasks, `where` names their nodes, and `behindMs` sets the wall clock back. `retryFailedOps` returns the operations with which a
  * repeated deploy retries a failure.
  */
@@ -12,9 +12,7 @@ import { drainOps, retryFailedOps } from '../../../../lib/control/orchestrator/i
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import { eventsRetained } from '../../../../lib/model/event.js'
 import type { Schedule } from '../../../../lib/model/spec/mode.js'
-import { levelRejection } from '../../../../lib/protocol/store/level-reached.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
-import { specOf } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
 
 const minuteMs = 60_000
@@ -26,7 +24,7 @@ const modeOf = (schedule: Partial<Schedule> = {}, more = {}) => ({
 
 /** A cluster with one job. The clock starts one second after minute 20. */
 function withJob(shape: Parameters<JobCluster['service']>[1], nodes = 1) {
-  const cluster = new JobCluster(nodes, 5)
+  const cluster = new JobCluster(nodes)
   cluster.nowMs = 20 * minuteMs + 1_000
   const id = cluster.service('job', shape)
   cluster.settle()
@@ -139,17 +137,6 @@ t.test('a snapshot keeps the whole history, and a backup keeps the finished runs
   t.strictSame(retained?.kind === 'service' && retained.record?.runs?.map(({ state }) => state), ['succeeded'])
 })
 
-t.test('below level 5 a deadline and a suspension are refused by name, and runs are not recorded', async (t) => {
-  const cluster = new JobCluster(1, 4)
-  const rejection = (shape: object) =>
-    levelRejection(cluster.tables.cluster, [], [{ op: 'service.create', id: '', spec: specOf('job', shape) }])?.error.message
-  t.match(rejection(modeOf({}, { deadlineMs: 1 })), /mode\.deadlineMs/)
-  t.match(rejection(modeOf({ suspended: true })), /mode\.schedule\.suspended/)
-  const id = cluster.service('job', modeOf())
-  for (let minute = 0; minute < 3; minute++) cluster.after(minuteMs)
-  t.strictSame(cluster.present(id).job, { state: 'running', completed: 0 })
-})
-
 t.test('a drain lets jobs finish within its time, and stops global services last', async (t) => {
   for (const job of [{}, 'global'] as const) {
     for (const finishes of [true, false]) {
@@ -157,10 +144,7 @@ t.test('a drain lets jobs finish within its time, and stops global services last
       const shipper = cluster.service('shipper', { mode: 'global' })
       cluster.settle()
       const [node] = cluster.tables.nodes()
-      cluster.apply(
-        { op: 'node.update', id: node!.id, availability: 'drain' },
-        ...drainOps(cluster.tables, node!, undefined, undefined),
-      )
+      cluster.apply({ op: 'node.update', id: node!.id, availability: 'drain' }, ...drainOps(node!, undefined, undefined))
       cluster.after(59_000)
       t.strictSame([cluster.where(id), cluster.where(shipper), status()?.state], ['n0', 'n0', 'running'])
       if (finishes) cluster.end(id, 'complete')

@@ -69,7 +69,9 @@ await t.test('a job fails after three restarts of a slot, and a new deploy conti
     t.equal(cluster.present(job).job?.state, 'running')
     cluster.end(job, 'failed')
   }
-  t.same(cluster.present(job).job, { state: 'failed', completed: 1, exitCode: 1 })
+  const { runs, ...status } = cluster.present(job).job ?? {}
+  t.same(status, { state: 'failed', completed: 1, exitCode: 1 })
+  t.match(runs, [{ state: 'failed', exitCode: 1 }])
   t.same(cluster.inSlot(job, 3), [])
   // This is what deploying the unchanged spec does.
   cluster.apply(...retryFailedOps(cluster.tables, job))

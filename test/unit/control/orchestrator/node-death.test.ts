@@ -6,7 +6,7 @@
  * user.
  *
  * In the simulated `BenchCluster`, `observe` reports a task's state, `settle` plans and moves tasks to their desired states, and
- * `settleWithin` also advances time. `level` is the cluster's feature level, which selects the behaviour of a release.
+ * `settleWithin` also advances time.
  */
 import t from 'tap'
 import { delayText, retryFailedOps, slotEnd, waitsFor } from '../../../../lib/control/orchestrator/index.js'
@@ -40,8 +40,8 @@ function revive(cluster: BenchCluster, node: string): void {
 }
 
 /** Three workers, of which the task has just killed two. */
-function quarantined(level: number, shape: ServiceShape = {}): { cluster: BenchCluster; web: string; first: string } {
-  const cluster = new BenchCluster({ level })
+function quarantined(shape: ServiceShape = {}): { cluster: BenchCluster; web: string; first: string } {
+  const cluster = new BenchCluster()
   cluster.nodes(3)
   const web = cluster.service('web', { restart: { delayMs: 5_000 }, ...shape })
   cluster.settle()
@@ -107,8 +107,7 @@ t.test('a lone node that loses its power again and again runs its task each time
     cluster.nowMs += 7_000
     cluster.observe(newest(cluster, web), 'failed', 'the peer restarted')
     const cutMs = cluster.nowMs
-    cluster.settleWithin()
-    waits.push(cluster.nowMs - cutMs)
+    waits.push(nextStartMs(cluster, web) - cutMs)
     t.equal(newest(cluster, web).observed, 'running')
   }
   t.same(waits, [0, 1_000, 2_000, 4_000, 8_000])
@@ -180,29 +179,27 @@ t.test('the nodes that all replicas have killed count together', async (t) => {
   t.same(cluster.running(web), [])
 })
 
-for (const level of [2, 3]) {
-  t.test(`a quarantine becomes the usual backoff when a node returns, at level ${level}`, async (t) => {
-    const { cluster, web, first } = quarantined(level)
-    cluster.nowMs += 120_000
-    revive(cluster, first)
-    const backMs = cluster.nowMs
-    t.equal(nextStartMs(cluster, web) - backMs, 5_000)
-    t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it')
-    t.equal(killNode(cluster, web), 600_000, 'the earlier deaths still count')
-  })
+t.test('a quarantine becomes the usual backoff when a node returns', async (t) => {
+  const { cluster, web, first } = quarantined()
+  cluster.nowMs += 120_000
+  revive(cluster, first)
+  const backMs = cluster.nowMs
+  t.equal(nextStartMs(cluster, web) - backMs, 5_000)
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it')
+  t.equal(killNode(cluster, web), 600_000, 'the earlier deaths still count')
+})
 
-  t.test(`a quarantine names its remedy, and a deploy without changes ends it, at level ${level}`, async (t) => {
-    const { cluster, web } = quarantined(level)
-    t.match(waitsFor(cluster.tables, newest(cluster, web), cluster.silence, cluster.nowMs), /^waits 600 s .* service restart web/)
-    t.equal(delayText(cluster.tables, newest(cluster, web)), 'delayed by 600 s: 2 nodes died while they ran it')
-    cluster.apply(...retryFailedOps(cluster.tables, web))
-    cluster.settle()
-    t.equal(cluster.running(web).length, 1)
-  })
-}
+t.test('a quarantine names its remedy, and a deploy without changes ends it', async (t) => {
+  const { cluster, web } = quarantined()
+  t.match(waitsFor(cluster.tables, newest(cluster, web), cluster.silence, cluster.nowMs), /^waits 600 s .* service restart web/)
+  t.equal(delayText(cluster.tables, newest(cluster, web)), 'delayed by 600 s: 2 nodes died while they ran it')
+  cluster.apply(...retryFailedOps(cluster.tables, web))
+  cluster.settle()
+  t.equal(cluster.running(web).length, 1)
+})
 
 t.test('the quarantine of a job also ends when a node returns', async (t) => {
-  const { cluster, web, first } = quarantined(3, { mode: { job: {} } })
+  const { cluster, web, first } = quarantined({ mode: { job: {} } })
   t.equal(newest(cluster, web).startAfterMs, cluster.nowMs + 600_000)
   revive(cluster, first)
   const backMs = cluster.nowMs

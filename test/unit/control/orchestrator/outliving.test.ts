@@ -12,11 +12,7 @@ const container = { image: 'web' }
 /** A two-node cluster whose only task is on a node that has just gone down with this message. */
 function afterLoss(task: TaskTemplate, message: string) {
   const cluster = new BenchCluster()
-  cluster.apply({ op: 'cluster.level', level: 3 })
-  for (const id of cluster.nodes(2, { drivers: ['docker', 'process'] })) {
-    const description = { ...cluster.tables.node(id)!.description!, software: { version: '0.3.0', level: 3 } }
-    cluster.apply({ op: 'node.status', id, state: 'ready', message: 'ready', description })
-  }
+  cluster.nodes(2, { drivers: ['docker', 'process'] })
   const web = cluster.service('web', { task })
   cluster.settleWithin()
   const node = cluster.running(web)[0]?.node as string

@@ -67,6 +67,7 @@ t.test('a task to be removed stays until it has ended', async (t) => {
 
 t.test('on a down node, a task to be removed waits for the node to return', async (t) => {
   const { cluster, web } = crashing(5, 0)
+  cluster.settleWithin()
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.nodeState(node, 'down')
   cluster.apply({ op: 'service.remove', id: web })
@@ -79,11 +80,12 @@ t.test('on a down node, a task to be removed waits for the node to return', asyn
 
 t.test('tasks on a down node are orphaned after 24 hours, not earlier', async (t) => {
   const { cluster, web } = crashing(5, 0)
+  cluster.settleWithin()
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.nodeState(node, 'down')
   const downMs = cluster.nowMs
   cluster.silence = () => cluster.nowMs - downMs
-  cluster.plan()
+  cluster.settleWithin(1_000)
   t.same(cluster.picture(web), ['1.1 running running', '1.2 running pending'])
   t.equal(cluster.wakeAtMs(), downMs + orphanAfterMs)
   cluster.nowMs = downMs + orphanAfterMs - 1
@@ -95,12 +97,13 @@ t.test('tasks on a down node are orphaned after 24 hours, not earlier', async (t
 
 t.test('a wall clock jump of a day orphans no task of a node that made contact within the hour', async (t) => {
   const { cluster, web } = crashing(5, 0)
+  cluster.settleWithin()
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.nodeState(node, 'down')
   let silenceMs = 60_000
   cluster.silence = () => silenceMs
   cluster.nowMs += orphanAfterMs
-  cluster.plan()
+  cluster.settleWithin(1_000)
   t.same(cluster.picture(web), ['1.1 running running', '1.2 running pending'])
   t.equal(cluster.wakeAtMs(), cluster.nowMs + 59 * 60_000)
   silenceMs = 60 * 60_000
@@ -110,6 +113,7 @@ t.test('a wall clock jump of a day orphans no task of a node that made contact w
 
 t.test('tasks are orphaned after a day even if the wall clock was a year ahead when their node went down', async (t) => {
   const { cluster, web } = crashing(5, 0)
+  cluster.settleWithin()
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.shiftWallClock(365 * orphanAfterMs)
   cluster.nodeState(node, 'down')
@@ -126,6 +130,7 @@ t.test('tasks are orphaned after a day even if the wall clock was a year ahead w
 
 t.test('tasks of a removed service on a removed node are forgotten', async (t) => {
   const { cluster, web } = crashing(5, 0)
+  cluster.settleWithin()
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.apply({ op: 'service.remove', id: web }, { op: 'node.remove', id: node })
   cluster.plan()

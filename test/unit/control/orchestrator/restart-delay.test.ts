@@ -22,7 +22,7 @@ function restartDelays(restart: RestartPolicy, uptimes: readonly number[], end: 
     const endedMs = cluster.nowMs
     cluster.observe(cluster.inSlot(web, 1).at(-1) as Task, end)
     cluster.nowMs += latencyMs
-    cluster.settleWithin(10 * 3_600_000)
+    for (cluster.settle(); cluster.running(web).length === 0; cluster.settle()) cluster.nowMs = cluster.wakeAtMs() as number
     return cluster.nowMs - endedMs
   })
 }

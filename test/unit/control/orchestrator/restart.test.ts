@@ -303,7 +303,7 @@ t.test('a finished slot runs again for another program, not for another placemen
   const { cluster, web } = running({ when: 'on-failure' })
   endAndRestart(cluster, web, 'complete')
   cluster.update(web, { restart: { when: 'on-failure', delayMs: 1 }, placement: { constraints: ['node.role == worker'] } })
-  t.same(cluster.pass(), [])
+  t.same(cluster.passOverTasks(), [])
   cluster.update(web, { restart: { when: 'on-failure' }, task: { command: ['other'] } })
   cluster.settle()
   t.equal(newest(cluster, web).observed, 'running')

@@ -32,7 +32,7 @@ const autoscale = { min: 0, max: 3, requestsPerSecond: 10 }
 
 /** A service with three slots, unless the shape says otherwise. */
 function simWith(shape = {}): RolloutSimulation {
-  const sim = new RolloutSimulation({ replicas: 3, routes, update, ...shape }, { level: 6 })
+  const sim = new RolloutSimulation({ replicas: 3, routes, update, ...shape })
   return sim.web.autoscaled ? scaled(sim, 3) : sim
 }
 
@@ -52,7 +52,7 @@ const slotsOf = (tasks: readonly Task[]) => tasks.map(({ slot }) => slot)
 const runningSlots = (sim: RolloutSimulation) => slotsOf(sim.running(sim.id))
 const taskIn = (sim: RolloutSimulation, slot: number) => sim.running(sim.id).find((task) => task.slot === slot) as Task
 /** The number of replicas that the autoscaler must keep for now. */
-const neededIn = ({ tables, web, nowMs }: RolloutSimulation) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
+const neededIn = ({ tables, web, nowMs }: RolloutSimulation) => scalableOf(tables, web, nowMs)?.needed?.()
 
 /** Makes the tasks of these slots fail their readiness check. */
 function unready(sim: RolloutSimulation, ...slots: readonly number[]): RolloutSimulation {
@@ -119,7 +119,7 @@ t.test('a sleeping service serves its good version while a new one is on trial',
 
 t.test('a sleeping service can be updated even if its good version no longer starts', async (t) => {
   for (const first of ['hangs n2', 'missing n2', 'unready n2']) {
-    const sim = new RolloutSimulation({ routes, autoscale }, { level: 6, nodes: 2, first })
+    const sim = new RolloutSimulation({ routes, autoscale }, { nodes: 2, first })
     scaled(sim, 0).drain('n1').deploy('v2').run()
     t.same([sim.web.kept?.[0]?.verdict, sim.serving, sim.rollout.phase], ['good', ['v2'], 'completed'], first)
   }
@@ -165,7 +165,7 @@ t.test("a restore starts the slots that an operator's scale has left", async (t)
 
 t.test('a scale to 0 and back returns to the slot whose volume was in use', async (t) => {
   const task = { driver: 'docker', image: 'db', mounts: [{ type: 'volume', source: 'db-{{.Task.Slot}}', target: '/d' }] } as const
-  const sim = unready(new RolloutSimulation({ replicas: 2, update, task }, { level: 6, drivers: ['docker'] }), 1)
+  const sim = unready(new RolloutSimulation({ replicas: 2, update, task }, { drivers: ['docker'] }), 1)
   const slots = [1, 0, 1].map((replicas) => runningSlots(sim.deploy('v1', { replicas }).run(10_000)))
   t.same([slots, sim.web.parked], [[[2], [], [2]], undefined])
 })
@@ -209,7 +209,7 @@ t.test('a request starts the good version while a sleeping stop-first service is
   const sim = scaled(simWith({ autoscale }), 0).deploy('hangs').run(5_000)
   // The replica count that the autoscaler would choose at this request rate.
   const countAt = (requestsPerSecond: number) =>
-    decideCount(scalableOf(sim.tables, sim.web, sim.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
+    decideCount(scalableOf(sim.tables, sim.web, sim.nowMs)!, { requestsPerSecond }, undefined, 0).replicas
   t.same([countAt(0), countAt(0.1)], [1, 2])
   t.same([scaled(sim, 2).serving, sim.run().rollout.phase], [['v1'], 'rolled-back'])
 })
@@ -245,18 +245,12 @@ t.test('a scale-down keeps a replica that its node can observe', async (t) => {
 })
 
 t.test('a canary that has no slot is not reported as ready', async (t) => {
-  // Returns the rollout at this feature level. In the stage `watching`, a canary waits for its promotion.
-  const stageAt = (level: number) => {
-    const sim = new RolloutSimulation({ replicas: 3, routes, update: { ...update, canary: {} } }, { level })
-      .deploy('deaf')
-      .run(2_000)
-    return sim.deploy('deaf', { replicas: 1 }).run().rollout
-  }
-  t.match(stageAt(8), {
+  const sim = new RolloutSimulation({ replicas: 3, routes, update: { ...update, canary: {} } }).deploy('deaf').run(2_000)
+  // In the stage `watching`, a canary waits for its promotion.
+  t.match(sim.deploy('deaf', { replicas: 1 }).run().rollout, {
     canary: { stage: 'watching', reason: 'no slot is left for a canary' },
     reason: /^waits for skein rollout promote .*; no slot is left for a canary$/,
   })
-  t.strictSame([stageAt(7).canary?.stage, stageAt(7).canary?.reason], ['watching', undefined], 'earlier managers ignore a reason')
 })
 
 t.test('a trial keeps its slot in a shrink, and its data does not return to the old version', async (t) => {
@@ -276,6 +270,6 @@ t.test('a trial keeps its slot in a shrink, and its data does not return to the 
 
 t.test('a parked slot leaves a node that is too small for its new version', async (t) => {
   const sim = scaled(withData(simWith({ autoscale })), 0)
-  sim.node('large', { cpus: 32, supports: 6 })
+  sim.node('large', { cpus: 32 })
   t.equal(sim.deploy('v2', { task: { resources: { reserve: { cpus: 16 } } } }).run().rollout.phase, 'completed')
 })

@@ -6,7 +6,6 @@
  * knows of the nodes' reports.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { ReportWatermarks } from '../../../../lib/control/dispatcher/report-watermarks.js'
 import { TaskRanking } from '../../../../lib/control/orchestrator/stops/task-ranking.js'
 import { stopBlockerOf } from '../../../../lib/control/orchestrator/volumes/targets.js'
@@ -50,7 +49,7 @@ for (const [shape, least] of [
     t.test(
       `a rollout replaces the unobserved task first, ${isLate ? 'although it chose another' : 'at once'}: ${what}`,
       async (t) => {
-        const sim = new RolloutSimulation({ ...shape, update }, { level: 8 }).deploy('v2')
+        const sim = new RolloutSimulation({ ...shape, update }).deploy('v2')
         if (isLate) sim.plan()
         const unobserved = taskIn(sim, shape.replicas)
         loseSightOf(sim, shape.replicas)
@@ -60,7 +59,7 @@ for (const [shape, least] of [
     )
 
   t.test(`a rollout waits without a deadline while an updated task is unobserved: ${what}`, async (t) => {
-    const sim = new RolloutSimulation({ ...shape, update: { ...update, delayMs: 30_000 } }, { level: 8 }).deploy('v2').run(25_000)
+    const sim = new RolloutSimulation({ ...shape, update: { ...update, delayMs: 30_000 } }).deploy('v2').run(25_000)
     const [unobserved, endGap] = [taskIn(sim, 1), loseSightOf(sim, 1)]
     t.equal(leastBesides(sim, unobserved), least)
     t.match(sim.run().rollout, { phase: 'updating', reason: /^waits until web.1 on n\d can be observed again: the engine/ })
@@ -69,7 +68,7 @@ for (const [shape, least] of [
   })
 
   t.test(`a drain waits while the other task is unobserved: ${what}`, async (t) => {
-    const sim = new RolloutSimulation({ ...shape, update }, { level: 8 })
+    const sim = new RolloutSimulation({ ...shape, update })
     const [leaving, unobserved, endGap] = [taskIn(sim, 1), taskIn(sim, 2), loseSightOf(sim, 2)]
     sim.drain(sim.tables.node(leaving.node ?? '')?.name ?? '')
     t.equal(leastBesides(sim, unobserved), least)
@@ -81,14 +80,14 @@ for (const [shape, least] of [
 }
 
 t.test('a rollout goes on if the task that it stops is unobserved too', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 2, update }, { level: 8 }).deploy('v2')
+  const sim = new RolloutSimulation({ replicas: 2, update }).deploy('v2')
   const gaps = new Map(sim.running(sim.id).map((task) => [taskId(task), { sinceMs: sim.nowMs, why: 'away' }]))
   sim.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
   t.same([sim.run().rollout.phase, sim.serving, sim.leastServing], ['completed', ['v2', 'v2'], 1])
 })
 
 t.test('a move of data waits while the other task is unobserved', async (t) => {
-  const { cluster } = clusterOfThree(8)
+  const { cluster } = clusterOfThree()
   const id = cluster.service('db', mounting(2, ['data-{{.Task.Slot}}']))
   cluster.settle()
   const [moving, other] = cluster.running(id) as [Task, Task]
@@ -103,7 +102,7 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
 })
 
 t.test('a scale-down names the task whose report it awaits, and then keeps the task that is seen', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 2, update }, { level: releaseLevel })
+  const sim = new RolloutSimulation({ replicas: 2, update })
   const [silent, lostAtMs] = [taskIn(sim, 1), sim.nowMs]
   const reportedUntilMs = (node: string): number => (node === silent.node ? lostAtMs : sim.nowMs)
   sim.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
@@ -118,8 +117,8 @@ t.test('a scale-down names the task whose report it awaits, and then keeps the t
   )
 })
 
-t.test('a new leader trusts a task after two heartbeats from a worker that sends no observations', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 1 }, { level: releaseLevel })
+t.test('a new leader trusts a task after two heartbeats', async (t) => {
+  const sim = new RolloutSimulation({ replicas: 1 })
   // `ReportWatermarks` tracks the time up to which each node has reported on its tasks. Each heartbeat confirms the time of the
   // one before it, so two are needed.
   const [task, marks] = [taskIn(sim, 1), new ReportWatermarks(sim.nowMs, () => {})]
@@ -130,14 +129,14 @@ t.test('a new leader trusts a task after two heartbeats from a worker that sends
   }
   const works = () => new TaskRanking(sim.tables, sim.web, sim.nowMs, reports).works(task)
   t.equal(works(), 'unknown')
-  for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', sim.nowMs + afterMs, 1_000)
+  for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', sim.nowMs + afterMs, 1_000, { lagMs: 0, gaps: [] })
   t.equal(works(), 'yes')
 })
 
 for (const doubt of ['late', 'unobserved'])
   t.test(`a scale-down keeps an unready task that is ${doubt}, rather than a slot without a node`, async (t) => {
     const shape = { replicas: 2, update, placement: { maxPerNode: 1 } }
-    const sim = new RolloutSimulation(shape, { level: releaseLevel, nodes: 1, first: 'wavers' })
+    const sim = new RolloutSimulation(shape, { nodes: 1, first: 'wavers' })
     const [{ handle }, reportedAtMs] = [taskIn(sim, 1), sim.nowMs]
     t.equal(sim.running(sim.id).length, 1)
     if (doubt === 'unobserved') loseSightOf(sim, 1)
@@ -147,7 +146,7 @@ for (const doubt of ['late', 'unobserved'])
   })
 
 t.test('of two unready tasks, a scale-down keeps the one that is observed', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 2, update }, { level: releaseLevel, first: 'wavers' })
+  const sim = new RolloutSimulation({ replicas: 2, update }, { first: 'wavers' })
   loseSightOf(sim, 1)
   t.match(sim.deploy('wavers', { replicas: 1 }).run(10_000).running(sim.id), [{ slot: 2 }])
 })

@@ -1,12 +1,14 @@
 /**
- * Tests rolling updates at feature level 2, the behaviour while a cluster has managers of an early release: there are no rollout
- * records and no automatic rollback. A slot is one replica. A new task must run for 5 s before more slots are updated.
+ * Tests how updates replace tasks, also on full clusters and after nodes are lost. A slot is one replica. A new task must run for
+ * 5 s before more slots are updated.
  *
  * In the simulated `BenchCluster`, `plan` runs the planners, `obey` moves tasks to their desired states, `settle` repeats both,
  * and `settleWithin` also advances time. `picture` lists tasks as `slot.generation desired observed`. The generation counts a
  * slot's tasks, and the desired state `ready` means that a task may prepare but not start.
  */
+
 import t from 'tap'
+import { minimumLevel } from '../../../../lib/base/version.js'
 import { isCurrent } from '../../../../lib/control/orchestrator/index.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
@@ -27,8 +29,10 @@ const failure = (task: number): Op => ({
   updates: [{ task, state: 'failed', message: 'exited with code 3' }],
 })
 
-/** The spec version of each slot's current task. */
-const versions = (cluster: BenchCluster, web: string): number[] => cluster.meantToRun(web).map(({ specVersion }) => specVersion)
+/** The spec version of each slot's newest task. */
+const versions = (cluster: BenchCluster, web: string): number[] => [
+  ...new Map(cluster.meantToRun(web).map(({ slot, specVersion }) => [slot, specVersion])).values(),
+]
 
 t.test('a new spec replaces one running slot at a time, the next only when the replacement runs', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
@@ -50,10 +54,11 @@ t.test('the old task stops before the new one starts', async (t) => {
   const { cluster, web } = running({ replicas: 1 })
   cluster.update(web, { task: { command: ['v2'] } })
   cluster.plan()
-  t.same(cluster.picture(web), ['1.1 shutdown running', '1.2 ready assigned'])
+  t.same(cluster.picture(web), ['1.1 running running', '1.2 ready assigned'])
   const [old, next] = cluster.inSlot(web, 1) as [Task, Task]
   cluster.observe(next, 'ready')
-  t.same(cluster.pass(), [], 'prepared, and waiting')
+  cluster.plan()
+  t.same(cluster.picture(web), ['1.1 shutdown running', '1.2 ready ready'], 'prepared, and waiting')
   cluster.observe(old, 'shutdown')
   cluster.plan()
   t.equal(cluster.inSlot(web, 1).at(-1)?.desired, 'running')
@@ -61,7 +66,7 @@ t.test('the old task stops before the new one starts', async (t) => {
 
 t.test('a broken spec gets no further than the first slot, and its fix replaces that slot first', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
-  cluster.update(web, { replicas: 3, task: { command: ['broken'] } })
+  cluster.update(web, { replicas: 3, task: { command: ['broken'] }, update: { onFailure: 'pause' } })
   cluster.plan()
   for (let crash = 0; crash < 4; crash++) {
     const task = cluster.inSlot(web, 1).at(-1) as Task
@@ -117,15 +122,24 @@ for (const [what, shape] of Object.entries(impossible)) {
     const web = cluster.service('web', { replicas: 3 })
     cluster.settle()
     cluster.update(web, { replicas: 3, ...shape })
-    for (let hour = 0; hour < 5; hour++) {
-      cluster.settle()
-      cluster.nowMs += 3_600_000
-    }
+    // Stays below the progress deadline, at which the update is rolled back.
+    cluster.settleWithin(50_000)
     t.same(versions(cluster, web), [1, 1, 1])
     t.equal(cluster.running(web).length, 3)
     cluster.node('big', { cpus: 1_000, memoryBytes: 2 ** 52, labels: { zone: 'mars' }, drivers: ['process', 'docker'] })
     cluster.settleWithin()
     t.same(versions(cluster, web), [2, 2, 2])
+  })
+
+  t.test(`an update to ${what} stops nothing, however long no node can take it`, async (t) => {
+    const cluster = new BenchCluster()
+    cluster.nodes(3)
+    const web = cluster.service('web', { replicas: 3 })
+    cluster.settle()
+    const before = cluster.running(web)
+    cluster.update(web, { replicas: 3, ...shape })
+    cluster.settleWithin(5 * 3_600_000)
+    t.same(cluster.meantToRun(web), before)
   })
 }
 
@@ -188,7 +202,7 @@ t.test('a lower maxPerNode moves only the excess tasks', async (t) => {
 t.test('changing only the restart policy restarts nothing, and applies to later failures', async (t) => {
   const { cluster, web } = running({ replicas: 2 })
   cluster.update(web, { replicas: 2, restart: { delayMs: 100 } })
-  t.same(cluster.pass(), [])
+  t.same(cluster.passOverTasks(), [])
   cluster.observe(cluster.meantToRun(web)[0] as Task, 'failed')
   cluster.settle()
   cluster.observe(cluster.inSlot(web, 1).at(-1) as Task, 'failed')
@@ -199,9 +213,9 @@ t.test('changing only the restart policy restarts nothing, and applies to later 
 t.test('a spec that changes back midway leaves the untouched slots alone', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
   cluster.update(web, { replicas: 3, task: { command: ['v2'] } })
-  cluster.plan()
-  cluster.update(web, { replicas: 3 })
   cluster.settle()
+  cluster.update(web, { replicas: 3 })
+  cluster.settleWithin()
   t.same(
     cluster.meantToRun(web).map(({ generation }) => generation),
     [3, 1, 1],
@@ -288,8 +302,8 @@ t.test('without restarts, a task that lost its node does not block the update, b
   for (const isLost of [true, false]) {
     const { cluster, web } = running({ replicas: 3, restart: { when: 'none' } })
     cluster.nowMs += 60_000
-    cluster.update(web, { replicas: 3, restart: { when: 'none' }, task: { command: ['v2'] } })
-    while (versions(cluster, web).join('') !== '211' || cluster.running(web).length < 3) {
+    cluster.update(web, { replicas: 3, restart: { when: 'none' }, task: { command: ['v2'] }, update: { onFailure: 'pause' } })
+    while (cluster.running(web)[0]?.specVersion !== 2) {
       cluster.plan()
       cluster.obey()
     }
@@ -324,12 +338,12 @@ t.test('a version that crashes soon after its start costs few slots, however oft
 })
 
 t.test('a healthy version rolls out in steps that double', async (t) => {
-  // Columns: the replicas, and the number of 5 s waits that the update takes.
+  // Columns: the replicas, and the number of 5 s waits that the update takes. The last one watches the final step.
   for (const [replicas, steps] of [
-    [1, 0],
-    [3, 2],
-    [6, 3],
-    [30, 5],
+    [1, 1],
+    [3, 3],
+    [6, 4],
+    [30, 6],
   ] as const) {
     const { cluster, web } = running({ replicas })
     cluster.nowMs += 60_000
@@ -365,7 +379,7 @@ t.test('on a full cluster, capacity freed by an update does not go to other serv
   t.equal(cluster.running(jobs).length, 0)
 })
 
-t.test('a slot for which maxPerNode leaves no capacity does not hold later updates up', async (t) => {
+t.test('an update whose maxPerNode leaves a slot without capacity is rolled back', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(3)
   const web = cluster.service('web', { replicas: 4 })
@@ -376,10 +390,8 @@ t.test('a slot for which maxPerNode leaves no capacity does not hold later updat
   t.equal(cluster.running(web).length, 3)
   cluster.update(web, { replicas: 4, placement, task: { command: ['v2'] } })
   cluster.settleWithin(600_000)
-  t.same(
-    cluster.running(web).map(({ specVersion }) => specVersion),
-    [3, 3, 3],
-  )
+  t.match(cluster.tables.service(web)?.rollout, { phase: 'rolled-back', rollback: { to: 1, failure: /most tasks allowed/ } })
+  t.equal(cluster.running(web).length, 4)
 })
 
 t.test('a one-off task that was moved off its node does not hold the update up', async (t) => {
@@ -473,4 +485,27 @@ t.test('an update that fits on no node stops no task, even with maxPerNode', asy
     cluster.settleWithin(600_000)
     t.equal(cluster.running(web).length, 4)
   }
+})
+
+t.test('an update that an old release began without a rollout record is completed, one slot at a time', async (t) => {
+  const cluster = new BenchCluster({ level: 2 })
+  const nodes = cluster.nodes(3)
+  const web = cluster.service('web', { replicas: 3 })
+  const create = (specVersion: number, slotTo: number, desired: 'ready' | 'running'): void =>
+    cluster.apply({ op: 'tasks.create', service: web, specVersion, slotFrom: 1, slotTo, desired })
+  create(1, 3, 'running')
+  cluster.apply({ op: 'tasks.assign', tasks: [1, 2, 3], nodes })
+  cluster.obey()
+  cluster.update(web, { replicas: 3, task: { command: ['v2'] } })
+  cluster.apply({ op: 'tasks.desire', tasks: [1], desired: 'shutdown' })
+  create(2, 1, 'ready')
+  cluster.apply({ op: 'cluster.level', level: minimumLevel })
+  let least = 3
+  for (let second = 0; second < 60; second++) {
+    cluster.plan()
+    least = Math.min(least, cluster.running(web).length)
+    cluster.obey()
+    cluster.nowMs += 1_000
+  }
+  t.same([versions(cluster, web), cluster.running(web).length, least], [[2, 2, 2], 3, 2])
 })

@@ -32,11 +32,3 @@ t.test('a backup is retried if the manager is lost before the first byte, but no
   await t.rejects(read(callerOf([piece, lost], [piece, piece])), { code: 'ERR_SKEIN_LINK_LOST' })
   await t.rejects(read(callerOf([lost], [lost], [lost], [lost], [lost], [piece])), { code: 'ERR_SKEIN_LINK_LOST' })
 })
-
-t.test('a backup from a 0.1.0 manager fails with advice on which manager to ask', async (t) => {
-  const unknown = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: 'control.backup' })
-  await t.rejects(read(callerOf([unknown])), {
-    code: 'ERR_SKEIN_PRECONDITION',
-    message: /exchange one manager .* skein backup FILE --dir/,
-  })
-})

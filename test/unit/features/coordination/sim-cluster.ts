@@ -26,7 +26,7 @@ import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import type { ControlCaller, StreamMethod } from '../../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../../lib/protocol/contract/read-params.js'
 import type { Store } from '../../../../lib/protocol/store/store.js'
-import { found, type Harness, node, openHarness } from '../../protocol/store/harness.js'
+import { found, type Harness, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 const stepMs = 10
 const notLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'deposed', { leader: undefined })
@@ -54,13 +54,13 @@ export class SimCluster {
   #epoch = 0
   #term = 0
 
-  /** Bootstraps a cluster at this feature level, with the workers a to h and z, and the managers m and n. */
-  static async open(seed = 1, level = 6): Promise<SimCluster> {
+  /** Bootstraps a cluster with the workers a to h and z, and the managers m and n. */
+  static async open(seed = 1): Promise<SimCluster> {
     const harness = await openHarness({ seed })
     const managers = [...'mn'].flatMap((id, at) =>
       node(id).map((op) => (op.op === 'node.create' ? { ...op, role: 'manager' as const, raftId: at + 2 } : op)),
     )
-    await harness.submit(found, { op: 'cluster.level', level }, ...[...'abcdefghz'].flatMap((id) => node(id)), ...managers)
+    await harness.submit(found, newestLevel, ...[...'abcdefghz'].flatMap((id) => node(id)), ...managers)
     return new SimCluster(harness, seededRandom(seed + 1_000_000))
   }
 

@@ -19,7 +19,7 @@ for (const [title, delaysMs, expectedRequests] of [
   ['a slow registry keeps its whole time', [18_000, 18_000, 18_000], 3],
 ] as const)
   t.test(title, async (t) => {
-    const [{ cluster }, clock] = [clusterOfThree(9), new VirtualClock()]
+    const [{ cluster }, clock] = [clusterOfThree(), new VirtualClock()]
     const view = () => cluster.tables
     let requests = 0
     const engines = new NodeEngines(view, clock, async (_node, { method }) => {

@@ -19,7 +19,7 @@ const image = `${tag}@${digest}`
 const ids = { n1: digest }
 
 t.test('the records of such an image are those that 0.9.0 writes and reads', async (t) => {
-  const { cluster } = clusterOfThree(9)
+  const { cluster } = clusterOfThree()
   const [task, recorded] = [{ image, localImage: { name: image, ids } }, `${image}@${digest}`]
   const [name, pin] = ['shop_web', { image: `${tag}@sha256:${'b'.repeat(64)}` }]
   cluster.apply({ op: 'service.create', id: 'web', spec: { name, labels: { [stackLabel]: 'shop' }, task } })
@@ -37,7 +37,7 @@ for (const [title, name, answer, localImage] of [
   ['a service that has it from the registry stays unchanged, whatever the registry says', 'pulled', 'missing', undefined],
 ] as const)
   t.test(title, async (t) => {
-    const [{ cluster }, clock] = [clusterOfThree(10), new VirtualClock()]
+    const [{ cluster }, clock] = [clusterOfThree(), new VirtualClock()]
     const view = () => cluster.tables
     cluster.apply({
       op: 'service.create',

@@ -1,20 +1,19 @@
 /**
  * Tests `watchKeys`, which streams changes of the key-value store. After 15 s without a response it yields `stale`, to say that
- * the reader may be out of date. The fake manager rejects the `prefix` option, so the client must filter the keys itself.
+ * the reader may be out of date.
  */
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
-import { SkeinError } from '../../../../lib/base/errors.js'
 import { watchKeys } from '../../../../lib/features/kv/kv-watch.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
 
-t.test('a watch without a response reports stale and then resumes, even on a manager that cannot filter by prefix', async (t) => {
+t.test('a watch without a response reports stale and then resumes', async (t) => {
   const [clock, contact] = [new ManualClock(), deferred()]
   async function* stream(_method: string, params: object) {
-    if ('prefix' in params) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown', { option: 'prefix' })
+    t.match(params, { prefix: 'a/', since: 7 })
     await contact.promise
-    for (const id of ['b', 'a/1']) yield { type: 'removed', kind: 'kv', version: 8, was: { id } }
+    yield { type: 'removed', kind: 'kv', version: 8, was: { id: 'a/1' } }
   }
   const changes = watchKeys({ stream } as unknown as ControlCaller, clock, { prefix: 'a/', since: 7 }, undefined)
   const first = changes.next()

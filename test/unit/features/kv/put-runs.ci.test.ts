@@ -1,5 +1,5 @@
 /**
- * Tests batched key-value puts. From feature level 8, puts with consecutive request ids (`p~0`, `p~1`…) form a "run", which
+ * Tests batched key-value puts. Puts with consecutive request ids (`p~0`, `p~1`…) form a "run", which
  * shares one row in the store's table for deduplicating retries. Each put must still behave like a command of its own.
  */
 import fc from 'fast-check'
@@ -11,7 +11,7 @@ import { fingerprintsOf } from '../../../../lib/protocol/contract/fingerprint.js
 import { encodePutRun } from '../../../../lib/protocol/store/command-codec.js'
 import { requestsRetained } from '../../../../lib/protocol/store/resources/request/rows.js'
 import type { Store } from '../../../../lib/protocol/store/store.js'
-import { found, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, openHarness } from '../../protocol/store/harness.js'
 
 type Put = [id: string, key: string, value: Uint8Array]
 
@@ -25,9 +25,9 @@ const requestRows = (store: Store) => [...store.rows()].filter(({ kind }) => kin
  * Opens a real store, and bootstraps a cluster (`found`). `submit` returns each put's version or error code. A version is a Raft
  * log index, and every put uses one up, even a retry.
  */
-async function open(level = 8) {
+async function open() {
   const harness = await openHarness()
-  await harness.submit(found, { op: 'cluster.level', level })
+  await harness.submit(found, newestLevel)
   const submit = async (puts: readonly Put[]) =>
     (await submitPuts(harness.store, puts, context)).map((each) => (each.status === 'fulfilled' ? each.value : each.reason.code))
   return { ...harness, submit }
@@ -46,13 +46,6 @@ t.test('a run has one row, and each put its own version and change', async (t) =
   t.same(await submit([putOf('p~1', 'c')]), ['ERR_SKEIN_INVALID_OPTION'], 'another call with its id is refused')
 })
 
-t.test('below level 8, each put stays a command that earlier managers can read', async (t) => {
-  const { store, submit } = await open(7)
-  const rows = requestRows(store)
-  await submit(putsOf('p', 3))
-  t.equal(requestRows(store), rows + 3)
-})
-
 t.test('outcomes and keys equal those without runs, across refusals, retries and snapshots', async (t) => {
   const call = fc.record({
     prefix: fc.constantFrom('p', 'q'),
@@ -60,7 +53,10 @@ t.test('outcomes and keys equal those without runs, across refusals, retries and
     keys: fc.array(fc.constantFrom('a', 'a', 'b', '')),
   })
   const property = fc.asyncProperty(fc.array(fc.tuple(call, fc.boolean())), async (calls) => {
-    const sides = [await open(8), await open(7)] as const
+    const [together, apart] = [await open(), await open()]
+    // A put that is sent alone forms no run.
+    const submitEach = async (puts: readonly Put[]) => (await Promise.all(puts.map((put) => apart.submit([put])))).flat()
+    const sides = [together, { ...apart, submit: submitEach }]
     for (const [{ prefix, from, keys }, restarts] of calls) {
       const puts = keys.map((key, at) => putOf(numberedId(prefix, from + at), key))
       const seen = []

@@ -15,7 +15,7 @@ import { snapshotSilenceMs } from '../../../../lib/features/machines/snapshots.j
 import type { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { brokenInvariants, Store, type Tables } from '../../../../lib/protocol/store/index.js'
 import { snapshotForms } from '../../../support/snapshot-forms.js'
-import { found, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, openHarness } from '../../protocol/store/harness.js'
 import { codec, Ledger } from './ledger.js'
 
 const name = 'ledger'
@@ -32,7 +32,7 @@ function startReplica(store: Store, clock: ManualClock, machine = new Ledger()) 
 
 async function leader() {
   const { store, clock, log, submit } = await openHarness()
-  await submit(found, { op: 'cluster.level', level: 4 })
+  await submit(found, newestLevel)
   await submit({ op: 'machine.open', name })
   const own = startReplica(store, clock)
   const append = (to: string, amount = 1) => submit({ op: 'machine.append', name, data: codec.encode({ to, amount }) })

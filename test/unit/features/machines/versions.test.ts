@@ -16,7 +16,7 @@ import {
 } from '../../../../lib/features/machines/hub/choose-copy.js'
 import { resultOf } from '../../../../lib/features/machines/results.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { found, node, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 /**
  * Parses a list of replicas such as `2b 1w`. Each is a version and a state: w (working), c (working but closing), r (restoring),
@@ -87,16 +87,12 @@ t.test('digests agree wherever two replicas began, and differ if one result does
   t.doesNotThrow(() => fc.assert(property, { seed: 35 }))
 })
 
-// The level is the cluster's feature level. `machine.piece` stores part of a checkpoint, and `machine.switch` makes it current.
-t.test('versions need level 5, change only at a checkpoint, and survive a snapshot', async (t) => {
+// `machine.piece` stores part of a checkpoint, and `machine.switch` makes it current.
+t.test('versions change only at a checkpoint, and survive a snapshot', async (t) => {
   const { store, submit } = await openHarness()
   const [name, data] = ['m', new Uint8Array(1)]
-  await submit(found, { op: 'cluster.level', level: 4 }, ...node('a'))
+  await submit(found, { ...newestLevel, expect: 3 } as Op, ...node('a'))
   const open: Op = { op: 'machine.open', name, version: 2 }
-  await t.rejects(store.submit([open], { by: 'leader', signal: AbortSignal.abort() }), {
-    message: /^codec.version of machine m: .*level 5/,
-  })
-  await submit({ op: 'cluster.level', level: 5, expect: 3 })
   const index = await submit(open)
   await submit({ op: 'machine.piece', name, checkpoint: 'c', index, number: 0, data })
   await t.rejects(submit({ op: 'machine.switch', name, checkpoint: 'c', pieces: 1, version: 3 }), /too new/)

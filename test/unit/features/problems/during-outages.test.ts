@@ -4,8 +4,6 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
-import { SkeinError } from '../../../../lib/base/errors.js'
-import { problemsForHealth } from '../../../../lib/features/problems/doctor/outages.js'
 import { postWebhook, webhookTimeoutMs } from '../../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 
@@ -22,9 +20,4 @@ t.test('an alert is delivered while dns.lookup hangs', async (t) => {
   })
   // `postWebhook` resolves with the reason for a failure, so undefined means that the alert was delivered.
   t.equal(await postWebhook({ url: `http://chat.test:${(server.address() as AddressInfo).port}/` }, '{}', clock), undefined)
-})
-
-t.test('a health check does not pass without the problem list', async (t) => {
-  const error = new SkeinError('ERR_SKEIN_STOPPED', 'the manager has stopped', { what: 'peer' })
-  await t.rejects(problemsForHealth(Promise.reject(error)), { code: error.code })
 })

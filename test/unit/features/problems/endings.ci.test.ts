@@ -27,7 +27,7 @@ import { features, findAll, problemContextOf } from './problem-context.js'
 
 const dayMs = 86_400_000
 const withRoute = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
-const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { level: 5, first })
+const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { first })
 /** Overrides the context so that every node reports these measurements. */
 const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
@@ -129,8 +129,8 @@ t.test('a route with little traffic is judged by its most recent requests', asyn
 t.test('after a night without requests, the problem stays unknown until enough requests have succeeded', async (t) => {
   const sim = web('v1', withRoute)
   const check = trackProblem(sim, `route/${sim.id}`)
-  const served = { ...noTraffic, requestsPerSecond: 1 }
-  let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, sim.nowMs - dayMs / 2)
+  const served = { ...noTraffic, requestsPerSecond: 1, servedPerSecond: 1 }
+  let last = withTraffic(undefined, { ...served, servedPerSecond: 0, errorsPerSecond: 1 }, 5, sim.nowMs - dayMs / 2)
   for (const outcome of [/^unknown/, /^unknown/, /^recovered/]) {
     last = withTraffic(last, served, 1, sim.nowMs)
     t.match(check({ lastRequestsOf: () => last }), outcome)
@@ -258,7 +258,7 @@ t.test('a failed update has recovered only when a later one is complete', async 
 })
 
 t.test('a duty or a job has recovered only when a run succeeds', async (t) => {
-  const cluster = new JobCluster(1, 5)
+  const cluster = new JobCluster(1)
   // A duty is an app's cron job or singleton. Each row has its runs' outcomes, newest first, and the expected state.
   for (const [outcomes, response] of [
     [['failed'], 'closed: no process offers it any more'],

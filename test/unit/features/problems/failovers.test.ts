@@ -10,8 +10,8 @@ import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 import { findAll, problemContextOf } from './problem-context.js'
 
 /** Starts a manager six times, and takes it through these roles to the leadership. */
-function afterSixElections(roles: string, level = 7): BenchCluster {
-  const cluster = new BenchCluster({ level })
+function afterSixElections(roles: string): BenchCluster {
+  const cluster = new BenchCluster()
   for (let count = 0; count < 6; count++)
     recordFailovers({
       node: 'm1',
@@ -35,7 +35,6 @@ t.test('only elections after the loss of a leader count, for an hour', async (t)
     [0, 3_599_000, 3_600_000].map((ms) => isListed(afterSixElections(failover), ms)),
     [true, true, false],
   )
-  t.notOk(isListed(afterSixElections(failover, 6)), 'below feature level 7')
   t.notOk(isListed(afterSixElections('follower candidate leader')), 'a handover')
   t.notOk(isListed(afterSixElections('follower pre-candidate follower candidate leader')), 'a handover after a lost pre-vote')
   t.notOk(isListed(afterSixElections('pre-candidate candidate leader')), 'a start')

@@ -35,8 +35,7 @@ function listOf(
 }
 
 const titlesOf = (...args: Parameters<typeof listOf>) => listOf(...args).map(({ severity, title }) => `${severity}: ${title}`)
-const atLevel5 = { level: 5 }
-const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { ...atLevel5, first })
+const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { first })
 
 t.test('a healthy service raises no problem at any moment of an update, scaling or a drain', async (t) => {
   const sim = web(6)
@@ -98,7 +97,7 @@ t.test('a slow start is critical at once for a service that has served before', 
 })
 
 t.test('a dead node is one entry, and a namespace sees its own services instead', async (t) => {
-  const cluster = new JobCluster(1, 5)
+  const cluster = new JobCluster(1)
   const services = ['a', 'b', 'c'].map((name) => cluster.service(name, { replicas: 30 }))
   cluster.settle()
   cluster.nodeState('n0'.padEnd(12, '0'), 'down')
@@ -121,7 +120,7 @@ t.test('a dead node is one entry, and a namespace sees its own services instead'
 
 t.test('the advice for a node that is down names its network, unless its process is known to have ended', async (t) => {
   const remedyFor = (code: NodeReasonCode) => {
-    const cluster = new JobCluster(1, 5)
+    const cluster = new JobCluster(1)
     cluster.apply({ op: 'node.status', id: 'n0'.padEnd(12, '0'), state: 'down', message: legacyNodeText[code] })
     return listOf(cluster)[0]?.remedy
   }
@@ -137,7 +136,7 @@ t.test('a drained worker may be down', async (t) => {
 })
 
 t.test('mixed releases are listed in order of their numbers', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 1 }, { level: 8, nodes: 1 })
+  const sim = new RolloutSimulation({ replicas: 1 }, { nodes: 1, supports: 8 })
   sim.node('newest', { supports: 10 })
   sim.node('last', { supports: 9 })
   const detail = listOf(sim).find(({ kind }) => kind === 'releases')?.detail
@@ -186,7 +185,7 @@ t.test('a service that waits for a failing dependency is part of that entry', as
 })
 
 t.test('the failure of a scheduled job stays until a run succeeds', async (t) => {
-  const cluster = new JobCluster(1, 5)
+  const cluster = new JobCluster(1)
   const id = cluster.service('report', { mode: { job: {}, schedule: { cron: '* * * * *' } }, restart: { when: 'none' } })
   cluster.after(60_000)
   t.same(titlesOf(cluster), [])
@@ -212,7 +211,7 @@ t.test('duties are listed while they throw', async (t) => {
     ['singleton', ['failed', 'failed'], 60_000, []],
     ['schedule', ['failed'], 1_000, []],
   ] as const) {
-    const cluster = new JobCluster(1, 5)
+    const cluster = new JobCluster(1)
     const atMs = cluster.nowMs - agoMs
     const runs = outcomes.map(
       (outcome): WorkRun => ({ ticket: 't', node: 'c', fence: 1, startedMs: atMs, endedMs: atMs, outcome }),
@@ -316,7 +315,7 @@ t.test('the remedy matches what blocks an autoscaler, and a lost quorum mentions
 })
 
 t.test('one check reads a bounded number of slots, however many tasks there are', async (t) => {
-  const cluster = new JobCluster(1, 5)
+  const cluster = new JobCluster(1)
   const id = 'many'.padEnd(12, '0')
   cluster.apply({ op: 'service.create', id, spec: specOf('many', { replicas: 20_000 }) })
   cluster.apply({ op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: 20_000, desired: 'running' })
@@ -339,7 +338,7 @@ t.test('a node that responds late while it receives a snapshot is listed as catc
 })
 
 t.test('the remedy for a task whose volume is on an unresponsive node says that it waits for that node', async (t) => {
-  const { cluster } = clusterOfThree(7)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', mounting(1, ['data']))
   cluster.settle()
   cluster.nodeState(cluster.running(db)[0]?.node ?? '', 'degraded')
@@ -348,7 +347,7 @@ t.test('the remedy for a task whose volume is on an unresponsive node says that 
 })
 
 t.test('a restore is suggested for a host that is lost, but not for one that reboots', async (t) => {
-  const { cluster } = clusterOfThree(9)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', mounting(1, ['data']))
   cluster.settle()
   const task = cluster.running(db)[0] as Task

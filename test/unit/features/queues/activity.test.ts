@@ -2,7 +2,7 @@
  * Tests the progress, logs, events and tracing channels of queue jobs. Progress and log lines ("notes") are kept in the leader's
  * memory, outside the Raft log.
  *
- * `open(level)` gives a cluster in virtual time at that feature level, and handles on one queue: `queue` for a producer, and
+ * `open()` gives a cluster in virtual time, and handles on one queue: `queue` for a producer, and
  * `ofA` for the process `a`. `cluster.settle` advances time until a promise settles.
  */
 import { tracingChannel } from 'node:diagnostics_channel'
@@ -25,8 +25,8 @@ function listen(queue: Queue) {
 }
 
 /** Starts the job `j`, whose handler runs until `finish` is called. */
-async function running(level = 8) {
-  const all = await open(level)
+async function running() {
+  const all = await open()
   const [begun, done] = [deferred<Job>(), deferred()]
   all.ofA.work((job) => {
     begun.resolve(job)
@@ -105,7 +105,7 @@ t.test('a replaced job inherits no progress or logs, and those of its old attemp
 })
 
 t.test('events follow a job through a retry and its removal, and a refused command makes none', async (t) => {
-  const { cluster, queue, ofA, jobOf } = await open(8)
+  const { cluster, queue, ofA, jobOf } = await open()
   const [first, second] = [listen(queue), listen(queue)]
   await cluster.settle(first.events.ready)
   // A job in its Raft log form: id, data, delay, priority, group and retry policy. The second operation below fails, and so
@@ -142,7 +142,7 @@ t.test('events follow a job through a retry and its removal, and a refused comma
 })
 
 t.test('a reader that falls behind is told of the gap, and a stop ends its loop', async (t) => {
-  const { cluster, ofA, a } = await open(8)
+  const { cluster, ofA, a } = await open()
   const { seen, events, ended } = listen(ofA)
   await cluster.settle(events.ready)
   const jobs = Array.from({ length: 10_500 }, (_, at) => [`${at}`, new Uint8Array(), 0, 0, '', [1, 0, 0, 0]] as const)
@@ -166,30 +166,8 @@ t.test('the namespace with the most notes loses its oldest', async (t) => {
   t.strictSame(retained, [1, 1, 0, 1])
 })
 
-t.test('events wait while the managers of a new cluster report their levels', async (t) => {
-  const { cluster, queue } = await open(1)
-  const { seen, events } = listen(queue)
-  await cluster.run(1_000)
-  await cluster.harness.submit({ op: 'cluster.level', level: 8 })
-  await cluster.settle(events.ready)
-  await cluster.settle(queue.add(null, { id: 'j' }))
-  await cluster.run(300)
-  t.strictSame(seen, ['waiting j'])
-})
-
-t.test('below level 8, events are refused, and notes are dropped with one warning', async (t) => {
-  const { cluster, queue, a, job, jobOf } = await running(7)
-  await t.rejects(cluster.settle(listen(queue).ended), { code: 'ERR_SKEIN_PRECONDITION', message: /events: .* level 8/ })
-  job.progress(1)
-  await cluster.run(3_000)
-  job.log('one')
-  await cluster.run(300)
-  t.strictSame([(await jobOf('j')).logs, a.warnings.length], [[], 1])
-  t.match(a.warnings, [/dropped below feature level 8/])
-})
-
 t.test('the tracing channels see adds and attempts, with their results and errors', async (t) => {
-  const { cluster, queue, ofA } = await open(8)
+  const { cluster, queue, ofA } = await open()
   const traces: object[] = []
   const subscribers = { asyncEnd: (trace: object) => traces.push(trace) } as never
   for (const channel of [tracingChannel('skein.queue.add'), tracingChannel('skein.queue.attempt')]) {

@@ -1,7 +1,7 @@
 /**
  * Tests cancelling and replacing jobs, rate limits, failures and late successes, with real queue workers in virtual time.
  *
- * `open(level)` gives a simulated cluster at that feature level, and handles on one queue: `queue` for a producer, and `ofA` and
+ * `open()` gives a simulated cluster, and handles on one queue: `queue` for a producer, and `ofA` and
  * `ofB` for the processes `a` and `b`. `cluster.settle` advances time until a promise settles, and `keyOf` reads a value from the
  * key-value store.
  */
@@ -148,37 +148,36 @@ t.test('a rate limit applies across workers and a restart of the managers, and w
   t.equal(startsMs.length, 10)
 })
 
-for (const level of [5, 6])
-  t.test(`onFailed hears of each kind of failure, and which is the last, at level ${level}`, async (t) => {
-    const { cluster, a, queue, ofA, jobOf } = await open(level)
-    const reported: string[] = []
-    const handlers: Record<string, (job: Job) => unknown> = {
-      a: function formatAddress() {
-        throw new TypeError('no street')
-      },
-      b: () => Promise.reject(new FinalError('never')),
-      c: untilAborted,
-      d: ({ commit }) => commit([{ key: 'k', version: 1 }], []),
-      e: ({ commit }) => commit([], [{ key: 'e', value: '' }]),
-    }
-    ofA.work((job) => handlers[job.id]!(job), {
-      onFailed({ message }, { data, attempt, isDead }) {
-        reported.push(`${data}${attempt} ${isDead} ${message.slice(0, 9)}`)
-        throw new Error('a broken hook')
-      },
-    })
-    await cluster.settle(queue.addMany(jobsOf('abcde', { attemptsMax: 2, backoffMs: 0, timeoutMs: 100 })))
-    await cluster.run(1_500)
-    // Each report has the job with its attempt, whether it has failed for good, and the start of the message.
-    const twice = (id: string, text: string) => [`${id}1 false ${text}`, `${id}2 true ${text}`]
-    t.same(reported.sort(), [...twice('a', 'no street'), 'b1 true never', ...twice('c', 'the attem'), ...twice('d', 'the check')])
-    t.match(a.warnings.join(), /onFailed threw: a broken hook.*the job is dead/)
-    t.same(
-      (await jobOf('a')).errors.map(({ stack = '' }) => stack.includes('formatAddress')),
-      [level === 6, level === 6],
-    )
-    if (level === 6) await t.rejects(cluster.settle(queue.result('a')), { cause: { stack: /formatAddress/ } })
+t.test('onFailed hears of each kind of failure, and which is the last', async (t) => {
+  const { cluster, a, queue, ofA, jobOf } = await open()
+  const reported: string[] = []
+  const handlers: Record<string, (job: Job) => unknown> = {
+    a: function formatAddress() {
+      throw new TypeError('no street')
+    },
+    b: () => Promise.reject(new FinalError('never')),
+    c: untilAborted,
+    d: ({ commit }) => commit([{ key: 'k', version: 1 }], []),
+    e: ({ commit }) => commit([], [{ key: 'e', value: '' }]),
+  }
+  ofA.work((job) => handlers[job.id]!(job), {
+    onFailed({ message }, { data, attempt, isDead }) {
+      reported.push(`${data}${attempt} ${isDead} ${message.slice(0, 9)}`)
+      throw new Error('a broken hook')
+    },
   })
+  await cluster.settle(queue.addMany(jobsOf('abcde', { attemptsMax: 2, backoffMs: 0, timeoutMs: 100 })))
+  await cluster.run(1_500)
+  // Each report has the job with its attempt, whether it has failed for good, and the start of the message.
+  const twice = (id: string, text: string) => [`${id}1 false ${text}`, `${id}2 true ${text}`]
+  t.same(reported.sort(), [...twice('a', 'no street'), 'b1 true never', ...twice('c', 'the attem'), ...twice('d', 'the check')])
+  t.match(a.warnings.join(), /onFailed threw: a broken hook.*the job is dead/)
+  t.same(
+    (await jobOf('a')).errors.map(({ stack = '' }) => stack.includes('formatAddress')),
+    [true, true],
+  )
+  await t.rejects(cluster.settle(queue.result('a')), { cause: { stack: /formatAddress/ } })
+})
 
 t.test('a stack trace is bounded, and keeps the first frame of each cause', async (t) => {
   const inner = () => new Error('😀'.repeat(9_000))
@@ -186,14 +185,6 @@ t.test('a stack trace is bounded, and keeps the first frame of each cause', asyn
   const text = stackText(outer())
   t.match(text, /at outer .*caused by .*at inner /s)
   t.same([text.length <= 2_000, text.isWellFormed(), stackText('text')], [true, true, ''])
-})
-
-t.test('below feature level 6, each newer call is rejected by name, and a plain add sent with them succeeds', async (t) => {
-  const { cluster, queue } = await open(5)
-  cluster.processes.get('z')!.responseTimeoutMs = 20_000
-  const calls = [queue.add(1), queue.add(1, { id: 'a', replace: true }), queue.cancel('a'), queue.configure({ rateMax: 1 })]
-  const rejections = ['replace', 'queue.cancel', 'rateMax'].map((what) => ({ reason: { message: `${what}: this needs every` } }))
-  t.match(await cluster.settle(Promise.allSettled(calls)), [{ status: 'fulfilled' }, ...rejections])
 })
 
 t.test('after a lost lease a success counts, unless the handler saw the abort or ran out of time', async (t) => {
@@ -324,7 +315,7 @@ t.test(
 )
 
 t.test('addMany with no jobs still applies its checks and writes', async (t) => {
-  const { cluster, queue, keyOf } = await open(5)
+  const { cluster, queue, keyOf } = await open()
   const checks = [{ key: 'cursor', version: 'absent' as const }]
   const writes = [
     { key: 'cursor', value: '7' },

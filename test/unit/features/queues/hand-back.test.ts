@@ -2,7 +2,7 @@
 // and the results of jobs that are not kept. A worker holds its jobs under a lease, which expires after 10 s without renewal. If
 // that happens on a manager whose process lives, the job is "reserved": it is not retried elsewhere for a while.
 //
-// `open(level)` gives a cluster in virtual time at that feature level (the features that all managers support). `queue`, `ofA`
+// `open()` gives a cluster in virtual time. `queue`, `ofA`
 // and `ofB` are one queue's handles for a producer and for the processes `a` and `b`. `cluster.settle` advances time until a
 // promise settles. Pausing a process simulates a blocked event loop.
 import t from 'tap'
@@ -16,8 +16,8 @@ import { open, untilAborted } from './support.js'
  * Starts a worker on each of the two nodes in `ids`, where m and n are managers. Each start of the job `slow` blocks its process
  * for `blockMs`.
  */
-async function blocking(ids: string, blockMs: number, { listens = false, level = 8, o = {} as WorkOptions } = {}) {
-  const sim = await open(level)
+async function blocking(ids: string, blockMs: number, { listens = false, o = {} as WorkOptions } = {}) {
+  const sim = await open()
   const { cluster, queue } = sim
   const [starts, unblocked] = [[] as string[], [] as SimProcess[]]
   const work = (process: SimProcess) =>
@@ -67,7 +67,7 @@ for (const blockMs of [8_000, 9_500, 12_000, 45_000])
 // runs only when `duties.run` requests it.
 for (const watch of ['reads', 'listens', 'ignores'] as const)
   t.test(`work that loses its lease and ${watch} only a lock's signal is done only if it has finished`, async (t) => {
-    const { cluster, a, b, queue, ofA, jobOf } = await open(8)
+    const { cluster, a, b, queue, ofA, jobOf } = await open()
     const work = (name: string) =>
       a.app.locks.with(name, async ({ signal }) => {
         if (watch === 'listens') return await pause(a.clock, 20_000, signal)
@@ -94,7 +94,7 @@ for (const watch of ['reads', 'listens', 'ignores'] as const)
 // Only the lock's short lease expires. With `outlives`, the lock belongs to unrelated work that began earlier.
 for (const watch of ['reads', 'ignores', 'outlives'] as const)
   t.test(`work that keeps its lease and ${watch} a lost lock fails only if it may have given up`, async (t) => {
-    const { cluster, a, b, queue, ofA, jobOf } = await open(8)
+    const { cluster, a, b, queue, ofA, jobOf } = await open()
     const hold = (name: string) =>
       a.app.locks.with(
         name,
@@ -160,12 +160,10 @@ t.test('nothing is reserved for a manager that has restarted', async (t) => {
   t.same(starts, ['slow@m', 'slow@n'])
 })
 
-t.test('an explicit leaseMs, or an older cluster, reserves nothing', async (t) => {
-  for (const options of [{ o: { leaseMs: 10_000 } }, { level: 7 }]) {
-    const { cluster, starts } = await blocking('mn', 3_600_000, options)
-    await cluster.run(11_000)
-    t.same(starts, ['slow@m', 'slow@n'])
-  }
+t.test('an explicit leaseMs reserves nothing', async (t) => {
+  const { cluster, starts } = await blocking('mn', 3_600_000, { o: { leaseMs: 10_000 } })
+  await cluster.run(11_000)
+  t.same(starts, ['slow@m', 'slow@n'])
 })
 
 t.test('a worker that has blocked uses a longer lease for ten minutes, and is listed as a problem meanwhile', async (t) => {
@@ -186,7 +184,7 @@ t.test('a worker that has blocked uses a longer lease for ten minutes, and is li
 
 // A job whose lease has expired is retried under a longer one, so its next worker holds two leases.
 t.test('a job under a second lease shares the concurrency of its worker, which counts once', async (t) => {
-  const { cluster, a, b, queue, ofA, ofB } = await open(8)
+  const { cluster, a, b, queue, ofA, ofB } = await open()
   const leases = new Map<string, number | undefined>()
   let [running, most] = [0, 0]
   ofA.work(untilAborted)
@@ -218,7 +216,7 @@ t.test('kills during a stop use up no attempts, and crashes still do', async (t)
     ['worker', 'waiting'],
     ['another worker', 'dead'],
   ] as const) {
-    const { cluster, queue, jobOf } = await open(8)
+    const { cluster, queue, jobOf } = await open()
     await cluster.settle(queue.add(1, { id: 'long', attemptsMax: 3 }))
     for (let restarts = 0; restarts < 4; restarts++) {
       const process = cluster.start('c')
@@ -235,7 +233,7 @@ t.test('kills during a stop use up no attempts, and crashes still do', async (t)
 })
 
 t.test('stops use up none of the five starts of a cron run, and hold up no singleton', async (t) => {
-  const { cluster } = await open(8)
+  const { cluster } = await open()
   const events: string[] = []
   const until = async (name: string, signal: AbortSignal) =>
     events.push(await pause(cluster.harness.clock, 1e6, signal).then(() => name))
@@ -251,7 +249,7 @@ t.test('stops use up none of the five starts of a cron run, and hold up no singl
 })
 
 t.test('work that returns without having seen the abort of a stop is a success', async (t) => {
-  const { cluster, a, b, queue, ofA, jobOf } = await open(8)
+  const { cluster, a, b, queue, ofA, jobOf } = await open()
   ofA.work(() => pause(a.clock, 3_700), { stopMs: 3_000 })
   a.app.cron('unaware', '0 0 29 2 *', () => pause(a.clock, 3_700))
   b.app.cron('locking', '0 0 29 2 *', () => b.app.locks.with('lock', ({ signal }) => pause(b.clock, 1e6, signal)))
@@ -267,7 +265,7 @@ t.test('work that returns without having seen the abort of a stop is a success',
 })
 
 t.test('promote ends a delay, and respects groups and a pause', async (t) => {
-  const { cluster, queue, ofA } = await open(8)
+  const { cluster, queue, ofA } = await open()
   const starts: string[] = []
   const promote = (id: string) => cluster.settle(queue.promote(id))
   ofA.work(({ id }) => void starts.push(id))
@@ -287,13 +285,10 @@ t.test('promote ends a delay, and respects groups and a pause', async (t) => {
   await cluster.run(500)
   t.same(starts, ['alone', 'head', 'tail'])
   await t.rejects(queue.promote(7 as never), { message: /promote: id: expected text/ })
-  const old = await open(7)
-  old.a.responseTimeoutMs = 10_000
-  await t.rejects(old.cluster.settle(old.ofA.promote('a')), { code: 'ERR_SKEIN_PRECONDITION', message: /promote.*level 8/ })
 })
 
 t.test('overdue jobs start promptly after the clock jumps, and no others', async (t) => {
-  const { cluster, queue, ofA } = await open(8)
+  const { cluster, queue, ofA } = await open()
   const starts: string[] = []
   ofA.work(({ id }) => void starts.push(id))
   await cluster.settle(queue.addMany([3_600, 3_610].map((seconds) => ({ id: `${seconds}`, data: 1, delayMs: seconds * 1_000 }))))
@@ -306,7 +301,7 @@ t.test('overdue jobs start promptly after the clock jumps, and no others', async
 })
 
 t.test('the outcome of a job that is not kept can be read for a minute, also from the next leader', async (t) => {
-  const { cluster, queue, ofA } = await open(8)
+  const { cluster, queue, ofA } = await open()
   await cluster.settle(queue.configure({ keepCompleted: 0, keepDead: 0 }))
   const worker = ofA.work(({ data }) => data ?? Promise.reject(new Error('no data')))
   const added = await cluster.settle(
@@ -332,7 +327,7 @@ t.test('the outcome of a job that is not kept can be read for a minute, also fro
 })
 
 t.test('stop works as a listener, and rejects other text', async (t) => {
-  const { cluster, queue, ofA, jobOf } = await open(8)
+  const { cluster, queue, ofA, jobOf } = await open()
   for (const event of ['SIGTERM', new Event('abort')]) {
     const { stop } = ofA.work(() => undefined)
     await t.rejects(stop('5s' as never), { code: 'ERR_SKEIN_INVALID_OPTION' })

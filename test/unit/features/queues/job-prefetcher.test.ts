@@ -1,5 +1,5 @@
 /**
- * Tests "early takes": from feature level 8, the leader assigns a new job to an idle worker before the worker asks. That worker
+ * Tests "early takes": the leader assigns a new job to an idle worker before the worker asks. That worker
  * may then be unresponsive, stop, or lose the leader.
  *
  * `open` gives a cluster in virtual time, and handles on one queue: `queue` for a producer, and `ofA` and `ofB` for the processes
@@ -9,8 +9,8 @@ import t from 'tap'
 import { open } from './support.js'
 
 /** Starts two workers that have each run one job. `a` has been idle longer. */
-async function withIdleWorkers(level = 8, options = {}) {
-  const fixture = await open(level)
+async function withIdleWorkers(options = {}) {
+  const fixture = await open()
   const { cluster, queue, ofA, ofB } = fixture
   const starts: { by: string; id: string; attempt: number; atMs: number }[] = []
   const work = (by: string, of: typeof ofA) =>
@@ -45,26 +45,23 @@ t.test('a job costs three Raft log entries, as it does when the worker asks', as
   t.match(starts, [{ by: 'a', attempt: 1 }])
 })
 
-t.test('an unresponsive worker delays a job no longer than without early takes, and costs it no attempt', async (t) => {
-  const delayAt = async (level: number): Promise<number> => {
-    const { cluster, queue, a, starts, jobOf } = await withIdleWorkers(level)
-    a.pause()
-    const addedMs = cluster.nowMs
-    await cluster.settle(queue.add(1, { id: 'job', attemptsMax: 1 }))
-    await cluster.run(1_000)
-    await a.resume()
-    await cluster.run(1_000)
-    t.match(starts, [{ by: 'b', attempt: 1 }])
-    t.equal(starts.length, 1)
-    t.hasStrict(await jobOf('job'), { state: 'completed', attempts: 1 })
-    return starts[0]!.atMs - addedMs
-  }
-  t.ok((await delayAt(8)) <= (await delayAt(7)))
+t.test('an unresponsive worker delays a job by at most 130 ms, and costs it no attempt', async (t) => {
+  const { cluster, queue, a, starts, jobOf } = await withIdleWorkers()
+  a.pause()
+  const addedMs = cluster.nowMs
+  await cluster.settle(queue.add(1, { id: 'job', attemptsMax: 1 }))
+  await cluster.run(1_000)
+  await a.resume()
+  await cluster.run(1_000)
+  t.match(starts, [{ by: 'b', attempt: 1 }])
+  t.equal(starts.length, 1)
+  t.hasStrict(await jobOf('job'), { state: 'completed', attempts: 1 })
+  t.ok(starts[0]!.atMs - addedMs <= 130)
 })
 
 t.test('a job is not lost with the lease of an unresponsive worker, whenever it is added', async (t) => {
   for (let afterMs = 0; afterMs < 2_400; afterMs += 60) {
-    const { cluster, queue, a, starts, jobOf } = await withIdleWorkers(8, { leaseMs: 2_000 })
+    const { cluster, queue, a, starts, jobOf } = await withIdleWorkers({ leaseMs: 2_000 })
     a.network = 'cut'
     await cluster.run(afterMs)
     await cluster.settle(queue.add(1, { id: 'job' }))
@@ -149,16 +146,13 @@ for (const [call, state] of [
     t.same([starts, stateOf('job')], [[], state])
   })
 
-t.test('a worker that is killed delays a job no longer than it does without early takes', async (t) => {
-  const delayAt = async (level: number): Promise<number> => {
-    const { cluster, queue, a, starts } = await withIdleWorkers(level)
-    a.pause()
-    await cluster.settle(queue.add(1))
-    a.kill()
-    const killedMs = cluster.nowMs
-    await cluster.run(1_000)
-    t.match(starts, [{ by: 'b', attempt: 1 }])
-    return starts[0]!.atMs - killedMs
-  }
-  t.ok((await delayAt(8)) <= (await delayAt(7)))
+t.test('a worker that is killed delays a job by at most 30 ms', async (t) => {
+  const { cluster, queue, a, starts } = await withIdleWorkers()
+  a.pause()
+  await cluster.settle(queue.add(1))
+  a.kill()
+  const killedMs = cluster.nowMs
+  await cluster.run(1_000)
+  t.match(starts, [{ by: 'b', attempt: 1 }])
+  t.ok(starts[0]!.atMs - killedMs <= 30)
 })

@@ -5,7 +5,7 @@ import { open } from './support.js'
 const refusal = (message: RegExp) => ({ code: 'ERR_SKEIN_INVALID_OPTION', message })
 
 t.test("a job's option in the options of the call is not mistaken for deadlineMs", async (t) => {
-  const { queue } = await open(8)
+  const { queue } = await open()
   for (const option of ['timeoutMs', 'group']) {
     const options = { [option]: 1 }
     await t.rejects(queue.schedule('a', 'x', { everyMs: 1_000, ...options }), refusal(new RegExp(`{ job: { ${option} } }$`)))
@@ -14,7 +14,7 @@ t.test("a job's option in the options of the call is not mistaken for deadlineMs
 })
 
 t.test("BullMQ's options are answered with skein's", async (t) => {
-  const { queue } = await open(8)
+  const { queue } = await open()
   for (const [given, meant] of Object.entries({ jobId: 'id', attempts: 'attemptsMax', delay: 'delayMs', backoff: 'backoffMs' }))
     await t.rejects(queue.add('x', { [given]: 1 }), refusal(new RegExp(`did you mean ${meant}\\?`)))
   for (const [given, meant] of Object.entries({ pattern: 'cron', tz: 'timezone', limit: 'runsMax', every: 'everyMs' }))
@@ -22,7 +22,7 @@ t.test("BullMQ's options are answered with skein's", async (t) => {
 })
 
 t.test("BullMQ's add(name, data) is told that a job has no name", async (t) => {
-  const { queue } = await open(8)
+  const { queue } = await open()
   await t.rejects(queue.add('welcome', { to: 'ada' } as object), refusal(/a job has no name/))
   await t.rejects(queue.add('text', { id: 'a', dealyMs: 1 } as object), refusal(/did you mean delayMs/))
 })

@@ -1,6 +1,6 @@
 /**
- * Tests that `result()` belongs to the right job when a job id is reused. `open(level)` gives a cluster in virtual time at that
- * feature level, and one queue's handles for a producer (`queue`) and a worker (`ofA`). `cluster.settle` advances time until a
+ * Tests that `result()` belongs to the right job when a job id is reused. `open()` gives a cluster in virtual time,
+ * and one queue's handles for a producer (`queue`) and a worker (`ofA`). `cluster.settle` advances time until a
  * promise settles.
  */
 import t from 'tap'
@@ -12,32 +12,30 @@ import { open } from './support.js'
 
 // An id is reused either by replacing its job, or after the finished job has been dropped.
 for (const replace of [false, true]) {
-  const start = async (level = 9) => {
-    const { cluster, queue, ofA } = await open(level)
+  const start = async () => {
+    const { cluster, queue, ofA } = await open()
     if (!replace) await cluster.settle(queue.configure({ keepCompleted: 0 }))
     ofA.work(({ data }) => data)
     return { cluster, queue, add: (data: string) => cluster.settle(queue.add(data, { id: 'a', replace, delayMs: 200 })) }
   }
 
-  for (const level of [8, 9]) {
-    t.test(`a new job does not get a result that is already on its way; replace: ${replace}, level ${level}`, async (t) => {
-      const { cluster, queue, add } = await start(level)
-      const [controller, sent, arrives] = [cluster.leader.queues, deferred(), deferred()]
-      const results = controller.results.bind(controller)
-      controller.results = async function* (...request) {
-        for await (const endings of results(...request)) {
-          if (endings.length > 0) sent.resolve()
-          await arrives.promise
-          yield endings
-        }
+  t.test(`a new job does not get a result that is already on its way; replace: ${replace}`, async (t) => {
+    const { cluster, queue, add } = await start()
+    const [controller, sent, arrives] = [cluster.leader.queues, deferred(), deferred()]
+    const results = controller.results.bind(controller)
+    controller.results = async function* (...request) {
+      for await (const endings of results(...request)) {
+        if (endings.length > 0) sent.resolve()
+        await arrives.promise
+        yield endings
       }
-      const first = (await add('old')).result()
-      await cluster.settle(sent.promise)
-      const all = Promise.all([first, (await add('new')).result(), queue.result('a')])
-      arrives.resolve()
-      t.strictSame(await cluster.settle(all), ['old', 'new', 'new'])
-    })
-  }
+    }
+    const first = (await add('old')).result()
+    await cluster.settle(sent.promise)
+    const all = Promise.all([first, (await add('new')).result(), queue.result('a')])
+    arrives.resolve()
+    t.strictSame(await cluster.settle(all), ['old', 'new', 'new'])
+  })
 
   t.test(`a handle keeps its result after its id is reused, also under a new leader; replace: ${replace}`, async (t) => {
     const { cluster, queue, add } = await start()
@@ -53,7 +51,7 @@ for (const replace of [false, true]) {
 }
 
 t.test('the handle of a removed job does not follow a later job, also after a restart from a snapshot', async (t) => {
-  const { cluster, queue, ofA } = await open(9)
+  const { cluster, queue, ofA } = await open()
   const removed = await cluster.settle(queue.add('removed', { id: 'a' }))
   await cluster.settle(queue.remove('a'))
   const later = await cluster.settle(queue.add('later', { id: 'a' }))

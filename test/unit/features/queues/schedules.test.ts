@@ -1,6 +1,6 @@
 /**
- * Tests `queue.schedule`, with which the leader adds a job at cron times or at an interval. `open(level)` gives a cluster in
- * virtual time at that feature level, and one queue's handles in three processes (`queue`, `ofA` and `ofB`).
+ * Tests `queue.schedule`, with which the leader adds a job at cron times or at an interval. `open()` gives a cluster in
+ * virtual time, and one queue's handles in three processes (`queue`, `ofA` and `ofB`).
  * `cluster.wallShiftMs` makes the leader's clock wrong.
  */
 import t from 'tap'
@@ -13,7 +13,7 @@ import { open } from './support.js'
 const dayMs = 86_400_000
 
 async function withWorker() {
-  const all = await open(8)
+  const all = await open()
   const { cluster, queue, ofA } = all
   const ran: { readonly dueMs: number; readonly data: unknown }[] = []
   // A retained job would deduplicate a second job for the same time by its id, and so hide it.
@@ -61,7 +61,7 @@ t.test('runsMax finishes a schedule until it is raised or the timing changes', a
 t.test(
   'a paused queue gets one job with the given options, a purge leaves the schedule, and the queue ends with it',
   async (t) => {
-    const { cluster, queue } = await open(8)
+    const { cluster, queue } = await open()
     const job = { priority: 3, attemptsMax: 2, backoffMs: 5, backoffMaxMs: 6, timeoutMs: 7, group: 'g' }
     await cluster.settle(queue.pause())
     await cluster.settle(queue.schedule('poll', 1, { everyMs: 1_000, job }))
@@ -147,7 +147,7 @@ t.test('a full store delays the job and raises a problem, and an unknown time zo
 })
 
 t.test('bad input is rejected at the call, and stores nothing', async (t) => {
-  const { cluster, queue } = await open(8)
+  const { cluster, queue } = await open()
   const everyMs = 1_000
   for (const [o, message, id = 's'] of [
     [undefined, /either cron or everyMs/],
@@ -175,7 +175,7 @@ t.test('bad input is rejected at the call, and stores nothing', async (t) => {
 })
 
 t.test('pages end at their limit, or at a mebibyte of data', async (t) => {
-  const { cluster, queue } = await open(8)
+  const { cluster, queue } = await open()
   for (const id of 'dcba') await cluster.settle(queue.schedule(id, new Uint8Array(id < 'c' ? 0 : 600_000), { everyMs: dayMs }))
   const page = async (o: object) => {
     const { items, next } = await cluster.settle(queue.schedules(o))
@@ -189,13 +189,4 @@ t.test('pages end at their limit, or at a mebibyte of data', async (t) => {
       ['d', undefined],
     ],
   )
-})
-
-t.test('below level 8, a schedule is refused by name', async (t) => {
-  const { cluster, queue } = await open(7)
-  cluster.processes.get('z')!.responseTimeoutMs = 10_000
-  await t.rejects(cluster.settle(queue.schedule('s', null, { everyMs: 1_000 })), {
-    code: 'ERR_SKEIN_PRECONDITION',
-    message: /queue\.schedule: .* level 8/,
-  })
 })

@@ -21,7 +21,7 @@ import {
   Tables,
   tablesFromChunks,
 } from '../../../../lib/protocol/store/index.js'
-import { found } from '../../protocol/store/harness.js'
+import { found, newestLevel } from '../../protocol/store/harness.js'
 
 const numRuns = Number(process.env.SKEIN_TEST_RUNS ?? 40)
 const bytesOf = (tables: Tables) => Buffer.concat([...snapshotChunks(tables)])
@@ -32,7 +32,7 @@ class Replica {
   nowMs = 1_000
 
   constructor() {
-    this.run(found, { op: 'cluster.level', level: 6 })
+    this.run(found, newestLevel)
   }
 
   run(...ops: Op[]) {

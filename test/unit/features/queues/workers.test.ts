@@ -181,7 +181,8 @@ t.test('finished jobs are bounded, and a wait that began in time still gets its 
   const results: Promise<unknown>[] = []
   // Each wait opens a stream, until they are merged.
   for (let at = 0; at < 40; at++) results.push((await cluster.settle(queue.add(at, { id: `j${at}` }))).result())
-  await t.rejects(cluster.settle(queue.result('j0', { timeoutMs: 100 })), { code: 'ERR_SKEIN_TIMEOUT' })
+  await t.rejects(queue.result('j0', { timeoutMs: 100 } as never), /unknown option timeoutMs; did you mean deadlineMs/)
+  await t.rejects(cluster.settle(queue.result('j0', { deadlineMs: 100 })), { code: 'ERR_SKEIN_TIMEOUT' })
   ofA.work(({ data }) => data, { concurrency: 40 })
   t.same(await cluster.settle(Promise.all(results)), [...results.keys()])
   t.equal((await cluster.settle(queue.status())).counts.completed, 2)

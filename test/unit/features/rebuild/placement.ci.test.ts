@@ -30,7 +30,7 @@ interface RebuildScenario {
 }
 
 function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }: RebuildScenario) {
-  const cluster = new BenchCluster({ level: 6 })
+  const cluster = new BenchCluster()
   const { tables } = cluster
   assert(tables.cluster)
   tables.write({
@@ -41,7 +41,7 @@ function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }
   for (const [name, from] of Object.entries(lost)) tables.write({ kind: 'volume', key: name, record: lostBinding(name, from) })
   const machines = new Map<string, RebuildHost>()
   for (const [name, { found = [], freeBytes, ...shape }] of Object.entries(nodes))
-    machines.set(cluster.node(name, { drivers: ['docker'], supports: 6, ...shape }), { found, freeBytes })
+    machines.set(cluster.node(name, { drivers: ['docker'], ...shape }), { found, freeBytes })
   for (const [name, shape] of Object.entries(services)) cluster.service(name, shape)
   const archives = Object.entries(lost).flatMap(([binding, nodeName]) =>
     special[binding] === null ? [] : { binding, nodeName, sizeBytes: 100, isUnchanged: false, ...special[binding] },
@@ -213,8 +213,8 @@ t.test('a plan respects space and paths, and every task runs once all its data i
   let [placed, waiting] = [0, 0]
   const holds = (shapes: readonly { sources: string[]; replicas: number }[], machines: RebuildScenario['nodes']): void => {
     const services = Object.fromEntries(shapes.map(({ sources, replicas }, at) => [`s${at}`, mounting(replicas, sources)]))
-    const old = new BenchCluster({ level: 6 })
-    old.nodes(3, { drivers: ['docker'], supports: 6 })
+    const old = new BenchCluster()
+    old.nodes(3, { drivers: ['docker'] })
     for (const [name, shape] of Object.entries(services)) old.service(name, shape)
     old.settle()
     const bindings = [...old.tables.volumes()]

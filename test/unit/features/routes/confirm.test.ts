@@ -5,13 +5,11 @@
 import t from 'tap'
 import { unconfirmedRoutes } from '../../../../lib/control/client/waiting/routes.js'
 import { confirmRoutes } from '../../../../lib/features/routes/confirm.js'
-import { type Service, SkeinError } from '../../../../lib/index.js'
+import type { Service } from '../../../../lib/index.js'
 import { ManualClock } from '../../../../lib/lab/testing/index.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 
-/** `level` is the feature level of the node's release. Below 8, it cannot confirm routes. */
-const nodeOf = (name: string, state = 'ready', level = 8) =>
-  ({ id: name, name, state, description: { software: { level } } }) as Node
+const nodeOf = (name: string, state = 'ready') => ({ id: name, name, state, description: {} }) as Node
 
 /**
  * Each node's proxy reports a problem until its time in `readyAtMs`. A node without a time never responds. The returned
@@ -38,8 +36,8 @@ async function confirm(nodes: readonly Node[], readyAtMs: Record<string, number>
   return { problems, tookMs: clock.now() - beganMs, requests: [...requests] }
 }
 
-t.test('confirmed routes cost no wait, and nodes that are down or older are not asked', async (t) => {
-  const nodes = [nodeOf('a'), nodeOf('down', 'down'), nodeOf('old', 'ready', 7)]
+t.test('confirmed routes cost no wait, and nodes that are down or have never registered are not asked', async (t) => {
+  const nodes = [nodeOf('a'), nodeOf('down', 'down'), { ...nodeOf('new', 'unknown'), description: undefined }]
   t.strictSame(await confirm(nodes, { a: 0 }), { problems: '', tookMs: 0, requests: ['a'] })
 })
 
@@ -55,13 +53,10 @@ t.test('at the limit, each node without a confirmation is named with its reason'
   })
 })
 
-t.test('a client asks only about routes, skips older managers, and turns any other error into a warning', async (t) => {
+t.test('a client asks only about routes, and turns an error into a warning', async (t) => {
   const web = { id: 'id', name: 'web', spec: { routes: [{ host: 'web.test' }] } } as unknown as Service
   const failing = (error: Error) => ({ call: () => Promise.reject(error) })
   const lost = failing(new Error('no leader'))
   t.equal(await unconfirmedRoutes(lost, [{ ...web, spec: {} } as Service], {}), undefined)
   t.match(await unconfirmedRoutes(lost, [web], {}), /routes of web, .*: no leader/)
-  const tooLow = new SkeinError('ERR_SKEIN_PRECONDITION', '', { what: 'level', reason: 'upgrade-required' })
-  const unknown = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', '', { method: 'routes.confirm' })
-  for (const error of [tooLow, unknown]) t.equal(await unconfirmedRoutes(failing(error), [web], {}), undefined)
 })

@@ -3,7 +3,6 @@
  * connect to those addresses, and whether the tasks listen.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
 import { evaluateName, isAt } from '../../../../lib/features/routes/name-step.js'
 import { type WalkDeps, walkUrl } from '../../../../lib/features/routes/walk-url.js'
 import { type ConnectAttempt, withConnection } from '../../../../lib/features/routes/why.js'
@@ -15,15 +14,18 @@ import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation
  * @param outcomes One for each address. `silent` is a timeout, `untried` means no route or no time left, and `own` is the
  * caller's own address, which tests no firewall.
  * @param name The state of the DNS step. `warning` stands for a name that resolves to no node.
- * @param task Ends the text of the last step. A service that `is asleep` (scaled to zero) is not tried, because that would wake
- * it.
+ * @param reason That of the last step. A service that is `asleep` (scaled to zero) is not tried, because that would wake it.
  */
-async function resultOf(outcomes: readonly ConnectAttempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
+async function resultOf(
+  outcomes: readonly ConnectAttempt['outcome'][],
+  name: PathStep['state'] = 'ok',
+  reason?: PathStep['reason'],
+) {
   const steps: PathStep[] = [
     { step: 'name', state: name, text: '' },
     { step: 'listening node', state: 'ok', text: '' },
-    { step: 'route', state: 'ok', text: 'port 80 is published by service web' },
-    { step: 'healthy task', state: 'ok', text: `service web ${task}` },
+    { step: 'route', state: 'ok', text: '', reason: { code: 'published-port', port: 80, service: 'web' } },
+    { step: 'healthy task', state: 'ok', text: '', ...(reason && { reason }) },
   ]
   const attempt = async (address: string) => ({ address, outcome: address }) as ConnectAttempt
   const response = await withConnection({ url: '', steps }, outcomes, 80, attempt)
@@ -38,7 +40,7 @@ t.test("the caller's connection is good, bad or unknown", async (t) => {
   t.equal(await resultOf(['open', 'untried']), 'unknown')
   t.equal(await resultOf(['own']), 'unknown')
   t.equal(await resultOf(['silent'], 'warning'), 'unknown', 'a router may forward only from outside')
-  t.equal(await resultOf(['open'], 'ok', 'is asleep'), 'unknown')
+  t.equal(await resultOf(['open'], 'ok', { code: 'asleep', service: 'web', canWake: true }), 'unknown')
 })
 
 t.test('every address of a name must lead to a node, perhaps through NAT', async (t) => {
@@ -59,7 +61,7 @@ t.test('every address of a name must lead to a node, perhaps through NAT', async
 
 t.test('tasks beyond the limit on probes do not count as listening, so no tunnel is blamed', async (t) => {
   const deps = {
-    view: new RolloutSimulation({ replicas: 40 }, { level: releaseLevel }).tables,
+    view: new RolloutSimulation({ replicas: 40 }).tables,
     visibility: { namespace: 'default' },
     proxies: { call: async (node: unknown) => ({ node, problem: 'nobody listens' }) },
     isUndiallable: () => false,

@@ -11,13 +11,13 @@ import { readParams } from '../../../../lib/protocol/contract/read-params.js'
 const inDefault = (head: object) => ({ ...head, namespace: 'default' }) as never
 
 /** The real client and relay, without a network. While `isFailing` is set, each send is retried on a new leader. */
-function open({ isEarlierSubscriber = false } = {}) {
+function open() {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
-  const store = { view: () => ({ cluster: { level: 8 }, nodes: () => [] }) } as never
+  const store = { view: () => ({ cluster: {}, nodes: () => [] }) } as never
   const [deps, relays] = [{ store, clock, term: () => leader.over.signal }, [] as TopicRelays[]]
   const ready = async () => (relays[leader.term] ??= new TopicRelays(deps, leader.term))
-  const handlers = topicHandlers(deps, { ready, page: async () => null })
+  const handlers = topicHandlers({ ready, page: async () => null })
   const call: (method: keyof typeof handlers, params: never, head: never) => Promise<unknown> = async (method, params, head) => {
     if (method === 'topics.send' && leader.isFailing) {
       await handlers[method](params, inDefault(head))
@@ -25,9 +25,7 @@ function open({ isEarlierSubscriber = false } = {}) {
       leader.over.abort()
       Object.assign(leader, { term: leader.term + 1, over: new AbortController() })
     }
-    // A subscriber of an earlier release does not send its size limit.
-    const { 'bytesMax?': _, ...earlier } = params as Record<string, unknown>
-    return await handlers[method](readParams(method, isEarlierSubscriber ? earlier : params) as never, inDefault(head))
+    return await handlers[method](readParams(method, params) as never, inDefault(head))
   }
   const { broadcast, subscribe } = topicsClient({ caller: { call } as unknown as ControlCaller, clock })
   // Subscribes, and returns a function that ends the subscription and returns the messages and gaps received.
@@ -87,20 +85,16 @@ t.test('ending an iterator releases a pending read', async (t) => {
   t.equal((await pending).done, true)
 })
 
-t.test('a message may have 1 MiB, and a subscriber of an earlier release gets a gap in its place', async (t) => {
-  const [now, earlier] = [open(), open({ isEarlierSubscriber: true })]
+t.test('a message may have 1 MiB', async (t) => {
+  const { broadcast, listen } = open()
   const large = 'x'.repeat(messageBytesMax - 5)
-  const seen = []
-  for (const { broadcast, listen } of [now, earlier]) {
-    const read = listen('a')
-    await Promise.all([1, large, 2].map((message) => broadcast('a', message)))
-    await t.rejects(broadcast('a', `${large}x`), { code: 'ERR_SKEIN_TOO_LARGE' })
-    seen.push((await read()).map((message) => (message === large ? 'large' : message)))
-  }
-  t.strictSame(seen, [
+  const read = listen('a')
+  await Promise.all([1, large, 2].map((message) => broadcast('a', message)))
+  await t.rejects(broadcast('a', `${large}x`), { code: 'ERR_SKEIN_TOO_LARGE' })
+  t.strictSame(
+    (await read()).map((message) => (message === large ? 'large' : message)),
     [1, 'large', 2],
-    [1, 'gap', 2],
-  ])
+  )
 })
 
 t.test('a broadcast with an unknown outcome does not call a retry safe', async (t) => {

@@ -7,8 +7,8 @@ import { returnPlan } from '../../../../lib/features/volumes/transfers/begin.js'
 import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 
 t.test('a move back warns of the writes that it leaves behind, if a task has run since the move', async (t) => {
-  const cluster = new BenchCluster({ level: 8 })
-  const [old = '', now = ''] = ['h1', 'h2'].map((name) => cluster.node(name, { drivers: ['docker'], supports: 8 }))
+  const cluster = new BenchCluster()
+  const [old = '', now = ''] = ['h1', 'h2'].map((name) => cluster.node(name, { drivers: ['docker'] }))
   cluster.apply({ op: 'volume.bind', name: 'rows', node: now, hasData: true })
   const record = {
     id: 's',

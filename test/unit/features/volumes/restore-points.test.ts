@@ -35,10 +35,10 @@ const finish = (id: string): Op => ({ op: 'transfer.finish', id, pass: 1, marks:
  * Three nodes. `db` (volumes `rows` and `wal`) and `web` (`uploads`) run on `home`. Snapshots are 1 GiB, and go to `far` by
  * default.
  */
-function setUp({ level = 7, keep = 24 } = {}) {
-  const cluster = new BenchCluster({ level })
+function setUp({ keep = 24 } = {}) {
+  const cluster = new BenchCluster()
   const { tables } = cluster
-  const nodeNamed = (nodeName: string) => ({ node: cluster.node(nodeName, { drivers: ['docker'], supports: 7 }), nodeName })
+  const nodeNamed = (nodeName: string) => ({ node: cluster.node(nodeName, { drivers: ['docker'] }), nodeName })
   const [home, far, third] = [nodeNamed('home'), nodeNamed('far'), nodeNamed('third')]
   const db = cluster.service('db', specOf(keep))
   cluster.service('web', { ...mounting(1, ['uploads']), placement: specOf(keep).placement })
@@ -187,14 +187,12 @@ t.test('on a full disk a snapshot frees space for itself and then for its restor
   t.same(problems('snapshotSpace'), [])
 })
 
-t.test('a manual snapshot, and a cluster below feature level 7, delete nothing for space', async (t) => {
-  for (const level of [6, 7]) {
-    const { begin, snapshot, depsWith } = setUp({ level })
-    for (const id of ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']) snapshot(id)
-    const transfer = begin('new', { isManual: level === 7 })
-    t.equal(await makeSpace(depsWith(0, gib / 2), transfer, signal), false)
-    t.same(await leavingSpace(depsWith(gib, gib / 2), transfer, finish('new'), signal), [finish('new')])
-  }
+t.test('a manual snapshot deletes nothing for space', async (t) => {
+  const { begin, snapshot, depsWith } = setUp()
+  for (const id of ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']) snapshot(id)
+  const transfer = begin('new', { isManual: true })
+  t.equal(await makeSpace(depsWith(0, gib / 2), transfer, signal), false)
+  t.same(await leavingSpace(depsWith(gib, gib / 2), transfer, finish('new'), signal), [finish('new')])
 })
 
 t.test("a snapshot on its data's node leaves a fifth of the disk free, or is skipped", async (t) => {

@@ -1,7 +1,7 @@
 /**
  * Tests that moves, snapshots and restores cover everything that a task sees under a mount. An image's VOLUME nested in the mount
- * is a separate ("inner") Docker volume, which must be copied too or named in a warning. `clusterOfThree(level)` is an in-memory
- * cluster at that feature level.
+ * is a separate ("inner") Docker volume, which must be copied too or named in a warning. `clusterOfThree` is an in-memory
+ * cluster.
  */
 import t from 'tap'
 import type { TransferDeps } from '../../../../lib/features/volumes/transfers/begin.js'
@@ -31,7 +31,7 @@ t.test('a VOLUME of the image is copied with the mount around it, or is named in
 })
 
 t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
-  const { cluster } = clusterOfThree(7)
+  const { cluster } = clusterOfThree()
   const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
   cluster.service('db', { replicas: 0, task: { image: 'db', mounts }, backupModes: [{ target: '/cache', mode: 'skip' }] })
   const deps = {
@@ -45,7 +45,7 @@ t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
 t.test(
   'a nested VOLUME is found before the first task and without the image, and a restore that lacks it leaves it unchanged',
   async (t) => {
-    const { cluster } = clusterOfThree(6)
+    const { cluster } = clusterOfThree()
     const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
     const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
     const depsOf = (responses: Record<string, unknown>) => {

@@ -10,9 +10,8 @@ function waitFor(response: object) {
   return transfersOver(calls as never).move('data', 'b', { wait: true, deadlineMs: 1_000 })
 }
 
-t.test('a failed task ends the wait by its code, or by the text of an older manager', async (t) => {
+t.test('a failed task ends the wait by its code', async (t) => {
   await t.rejects(waitFor({ reason: 'reworded', cause: { code: 'task-failed' } }), /is on b now, but reworded/)
-  await t.rejects(waitFor({ reason: 'db.1 failed on b: exited' }), /is on b now, but db.1 failed/)
 })
 
 t.test('an unknown cause code does not count as success', async (t) => {

@@ -7,7 +7,6 @@ import type { ProblemContext } from '../../../../lib/control/manager/problem-con
 import { findUnmeasured } from '../../../../lib/features/volumes/disks/problems.js'
 import { measuredOps } from '../../../../lib/features/volumes/disks/sizes.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
-import { operationOf } from '../../../../lib/protocol/store/command.js'
 import { volumeBytesIn } from '../../../../lib/protocol/store/resources/disk/queries.js'
 import { BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { mounting } from '../../scheduler/data-cluster.js'
@@ -17,8 +16,8 @@ const create = { op: 'namespace.create', id: 'team00000000', name: 'team', label
 const scope = 'skein-ns.team.team00000000.'
 
 function setUp() {
-  const cluster = new BenchCluster({ level: 6 })
-  const [a = '', b = ''] = cluster.nodes(2, { drivers: ['docker'], supports: 6 })
+  const cluster = new BenchCluster()
+  const [a = '', b = ''] = cluster.nodes(2, { drivers: ['docker'] })
   cluster.apply(create)
   // Applies a node's report of `sizes`, and returns the number of store operations that it caused. `bindings` names the data that
   // is bound to the node. A directory is named `PATH@SERVICE.REPLICA`.
@@ -54,12 +53,6 @@ t.test('moved, shared and nested data counts once, and unbound data on each node
   t.equal(used(), 1_102)
   cluster.nodeState(b, 'down')
   t.equal(used(), 1_101)
-})
-
-t.test('the quota needs level 6', async (t) => {
-  const op = { ...create, settings: { quota: { volumeBytes: 1 } } }
-  t.same(operationOf(op).needs?.(op), { what: 'the quota volumeBytes', level: 6 })
-  t.equal(operationOf(create).needs?.(create), undefined)
 })
 
 t.test('data that a quota cannot count is a problem', async (t) => {

@@ -2,7 +2,7 @@
  * Tests that a task starts only where its data is. A "binding" records which node has a volume or directory, and its "mark" is a
  * fingerprint that shows if the data was replaced.
  *
- * `clusterOfThree(level)` runs the real store and planners in memory, and its `settle` runs them until nothing changes.
+ * `clusterOfThree` runs the real store and planners in memory, and its `settle` runs them until nothing changes.
  * `mounting(replicas, sources)` is a spec with those mounts.
  */
 import t from 'tap'
@@ -107,7 +107,7 @@ const planned = (name: string, sources: readonly string[], constraints: readonly
 })
 
 t.test('a deploy takes one of several copies only if a constraint chooses it, or the engine is the same', async (t) => {
-  const { cluster, nodes } = clusterOfThree(5)
+  const { cluster, nodes } = clusterOfThree()
   // Two nodes report a volume `data`. The same `identity` shows that they share one engine.
   const responses = (identity?: string) =>
     [...cluster.tables.nodes()].slice(0, 2).map((node) => ({
@@ -136,7 +136,7 @@ t.test('a deploy takes one of several copies only if a constraint chooses it, or
 })
 
 t.test('a stack reserves one node for data that a chain of services ties together', async (t) => {
-  const { cluster, nodes } = clusterOfThree(5)
+  const { cluster, nodes } = clusterOfThree()
   const chain = [planned('a', ['aa']), planned('b', ['bb', '/srv/x']), planned('c', ['aa', 'bb']), planned('alone', ['zz'])]
   const nodesOf = (...args: Parameters<typeof reserveOps> extends [unknown, ...infer Rest] ? Rest : never) =>
     reserveOps(cluster.tables, ...args).map((op) => (op.op === 'volume.bind' ? `${op.name} ${op.node}` : op.op))
@@ -151,7 +151,7 @@ t.test('a stack reserves one node for data that a chain of services ties togethe
 })
 
 t.test('binding elsewhere is refused under a running task, and moves a waiting one without using an attempt', async (t) => {
-  const { cluster, nodes } = clusterOfThree(5)
+  const { cluster, nodes } = clusterOfThree()
   const db = cluster.service('db', { ...mounting(1, ['data']), restart: { when: 'none' } })
   cluster.settle()
   const [{ node: owner = '' }] = cluster.running(db) as [Task]
@@ -183,7 +183,7 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
 t.test(
   'an image volume loses its slot on a scale-down or removal, but not while a restored service has no tasks yet',
   async (t) => {
-    const { cluster } = clusterOfThree(5)
+    const { cluster } = clusterOfThree()
     const db = cluster.service('db', mounting(2, []))
     const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { service: db, slot }))
     t.same(lost(), [])
@@ -223,7 +223,7 @@ t.test('a service waits while Compose or Swarm runs the same service on the data
 
 t.test('a service is known to have data in a VOLUME once its node reports one for a running task', async (t) => {
   for (const isAnonymous of [false, true]) {
-    const { cluster } = clusterOfThree(8)
+    const { cluster } = clusterOfThree()
     const db = cluster.service('db', mounting(1, []))
     cluster.settle()
     const [task] = cluster.running(db) as [Task]
@@ -236,7 +236,7 @@ t.test('a service is known to have data in a VOLUME once its node reports one fo
 })
 
 t.test('a service is also marked if a leader of 0.9.0 has already recorded its VOLUME', async (t) => {
-  const { cluster } = clusterOfThree(8)
+  const { cluster } = clusterOfThree()
   const db = cluster.service('db', mounting(1, []))
   cluster.settle()
   const [task] = cluster.running(db) as [Task]

@@ -4,7 +4,6 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { SkeinError } from '../../../../lib/base/errors.js'
 import { specRows } from '../../../../lib/features/web/dashboard/detail-rows.js'
 import { logRows } from '../../../../lib/features/web/dashboard/log-rows.js'
 import { lastLinesOf, trimLogWindow, withNewRows } from '../../../../lib/features/web/dashboard/log-view.js'
@@ -12,12 +11,7 @@ import type { LogBatch, LogRow } from '../../../../lib/features/web/dashboard/pr
 import { entriesOf } from '../../../../lib/model/tasks/log-excerpt.js'
 import { jsonLine, plainText } from '../../../../lib/model/tasks/log-text.js'
 import { LineMatcher, searchResultBuffer } from '../../../../lib/protocol/contract/insight/log-search.js'
-import {
-  fromAnyRelease,
-  type LogLine,
-  type LogRequest,
-  type LogSearchOptions,
-} from '../../../../lib/protocol/contract/insight/logs.js'
+import type { LogLine, LogRequest, LogSearchOptions } from '../../../../lib/protocol/contract/insight/logs.js'
 
 const seeded = { numRuns: 100, seed: 1 }
 const rowOf = (text: string, atMs = 1, task = 'a'): LogRow => ({ atMs, task, node: 'm1', stream: 'stdout', text })
@@ -150,15 +144,6 @@ t.test('a JSON line has a level, a message and exact fields, and anything else s
   for (const text of ['{', '{}', '[1]', '{"a":1} more']) t.equal(jsonLine(text), undefined)
   const property = fc.property(fc.json(), (json) => Number(jsonLine(`{"a":${json},"b":1234567890123456}`)?.fields.length) >= 2)
   t.doesNotThrow(() => fc.assert(property, seeded))
-})
-
-t.test('a request is retried without traces and coverage if an older release rejects them', async (t) => {
-  async function* older(request: LogRequest) {
-    if (request.traces) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'traces' })
-    yield request
-  }
-  const response = fromAnyRelease({ follow: false, traces: true, coverage: true }, older)
-  t.strictSame((await response[Symbol.asyncIterator]().next()).value, { follow: false })
 })
 
 t.test('a spec shows unknown fields, and hides the values that a viewer may not see', async (t) => {

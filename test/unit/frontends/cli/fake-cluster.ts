@@ -5,7 +5,7 @@
 import type { Clock } from '../../../../lib/base/clock.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
-import { callsOver } from '../../../../lib/control/client/calls.js'
+import { type ClientDeps, callsOver } from '../../../../lib/control/client/calls.js'
 import type { PlainServices } from '../../../../lib/control/client/services.js'
 import { workflowsOver } from '../../../../lib/control/client/workflows.js'
 import { diagnose } from '../../../../lib/features/problems/doctor/doctor.js'
@@ -27,6 +27,7 @@ import type { Status } from '../../../../lib/protocol/contract/status.js'
 import type { Task, Why } from '../../../../lib/protocol/contract/tasks.js'
 import type { Progress } from '../../../../lib/protocol/contract/watch.js'
 import { clusterOver } from '../../../support/cluster-over.js'
+import { type FakeHandlers, fakeReleaseHandlers } from './fake-releases.js'
 
 /**
  * A fake cluster's objects, and the calls made to it. Every response is built from this state, which tests may change at any
@@ -47,8 +48,8 @@ export interface FakeState {
   /** Replaces `logs` when set. */
   logLines: (() => AsyncIterable<LogLine>) | undefined
   status: Status
-  /** The results of test connections between the nodes. If absent, the call fails as on a manager that is too old for it. */
-  dials?: DialReport
+  /** The results of test connections between the nodes. */
+  dials: DialReport
   problems: Problem[]
   /** The explanation that `tasks.why` gives for any task. */
   why: Omit<Why, 'task'>
@@ -66,6 +67,8 @@ export interface FakeState {
 }
 
 const unmeasured = () => Promise.reject(new Error('the fake cluster measures nothing'))
+
+const nothing: List<never> = { items: [], version: 7, stale: false }
 
 const day = new Date('2026-01-31T12:00:00.000Z')
 export const epochMs = day.getTime()
@@ -122,6 +125,7 @@ export function fakeNode(name: string, more: Partial<Node> = {}): Node {
       pid: 1,
       resources: { cpuNanos: 4e9, memoryBytes: 8 * 1024 ** 3 },
       drivers: ['process'],
+      software: { version: '0.10.0', level: 10 },
     },
     reserved: { cpus: 0.5, memoryBytes: 64 * 1024 ** 2 },
     tasks: 1,
@@ -142,6 +146,7 @@ export function fakeState(): FakeState {
     kv: new Map(),
     authority: { roots: [{ digest: 'ab'.repeat(32), state: 'trusted', notAfter: new Date(0) }], waitingFor: [] },
     logs: [],
+    dials: { dials: [], untried: [], answering: [] },
     problems: [],
     backup: [],
     logLines: undefined,
@@ -156,6 +161,7 @@ export function fakeState(): FakeState {
       leaderName: 'm1',
       commitIndex: 40,
       appliedIndex: 39,
+      level: 10,
       quorum: { voters: 3, reachable: 3, mayLose: 1 },
       stale: false,
     },
@@ -177,15 +183,10 @@ function needsPeers(): never {
   throw new Error('this call is tested against real peers')
 }
 
-/** Fails like a manager that is too old to have the method. For example, the fake keeps no stack history, like release 0.4.0. */
-async function unknownMethod(): Promise<never> {
-  throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'releases' })
-}
-
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
-  const [caller, faked] = [fakeCaller(state), fakeMembers(state)]
-  const deps = {
+  const [caller, faked] = [fakeCaller(state, () => deps), fakeMembers(state)]
+  const deps: ClientDeps = {
     ...callsOver(caller, clock, new OptionWarnings(silentLogger)),
     logger: silentLogger,
     get cluster(): Cluster {
@@ -199,7 +200,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
     ...faked,
     ...workflowsOver(deps, faked.services),
     ...stacksClient(deps),
-    doctor: (o) => diagnose(deps, o, { ...cluster, transfers: unknownMethod }),
+    doctor: (o) => diagnose(deps, o, { ...cluster, transfers: async () => nothing }),
     namespace(name) {
       state.namespacesRequested.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
@@ -213,14 +214,24 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
 }
 
 /** Handles the RPCs of the real client methods, which are used wherever `fakeMembers` has no replacement. */
-function fakeCaller(state: FakeState): ControlCaller {
+function fakeCaller(state: FakeState, deps: () => ClientDeps): ControlCaller {
+  const handlers: FakeHandlers = {
+    ...fakeReleaseHandlers(deps, () => state.services),
+    // The fake has no registry, so every tag stays as it is.
+    'images.pin': ({ spec }) => spec,
+    'nodes.dials': () => state.dials,
+    'stacks.survey': () => nothing,
+    'stacks.unnamedVolumes': () => ({ items: [], unchecked: [] }),
+    'volumes.reserve': () => null,
+    'volumes.list': () => nothing,
+    'volumes.copies': () => nothing,
+    'blobs.check': () => ({ lost: { count: 0, first: [] }, single: { count: 0, first: [] } }),
+    'backups.status': () => ({ stale: false }),
+  }
   return {
     async call(method, params) {
-      // The fake has no registry, so every tag stays as it is.
-      if (method === 'images.pin' && 'spec' in params) return params.spec as never
-      if (method === 'volumes.reserve') return null as never
-      if (method === 'nodes.dials') return (state.dials ?? unknownMethod()) as never
-      if (/^(releases\.|stacks\.|volumes\.(list|copies)|blobs\.check|backups\.status)/.test(method)) return await unknownMethod()
+      const handler = handlers[method]
+      if (handler !== undefined) return (await handler(params)) as never
       if (method.startsWith('queues.')) return await unmeasured()
       throw new Error(`the fake cluster has no ${method}`)
     },
@@ -253,8 +264,8 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {
-      contents: unknownMethod,
-      check: async () => unknownMethod(),
+      contents: needsPeers,
+      check: async () => [],
       create: needsPeers,
       get: needsPeers,
       list: needsPeers,
@@ -559,7 +570,10 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       }
     },
     webhook: { set: needsPeers, get: needsPeers, test: needsPeers, remove: needsPeers },
-    problems: async () => ({ items: state.problems, omitted: 0, stale: state.stale }),
+    async problems() {
+      recordCall('problems')
+      return { items: state.problems, omitted: 0, stale: state.stale }
+    },
     async clusterStatus() {
       recordCall('status')
       return state.status

@@ -326,9 +326,9 @@ t.test('a stopped member starts with the given join string, and a running one is
   t.strictSame(plan(running, { hasJoinString: true }).servers, [])
 })
 
-t.test('an expired worker is upgraded only if its version cannot renew a certificate', async (t) => {
+t.test('an expired worker is upgraded only if its version is below the minimum', async (t) => {
   const newest = '0.11.0-c'
-  for (const [skein, expected] of Object.entries({ '0.7.0-a': newest, '0.8.0-a': '0.8.0-a', '0.10.0-a': '0.10.0-a' })) {
+  for (const [skein, expected] of Object.entries({ '0.9.0-a': newest, '0.10.0-a': '0.10.0-a' })) {
     const servers = installed(freshServers(2), { build: { ...build, skein } })
     const nodes = planInputOf(servers).cluster?.nodes?.map((node) => ({ ...node, certificateEnds: new Date(0) }))
     const { works } = plan(servers, { cluster: { id: 'c1', nodes }, build: { ...build, skein: newest } })

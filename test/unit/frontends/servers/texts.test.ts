@@ -87,7 +87,7 @@ t.test('the last ExecStart of a hand-written unit is read, and is overridden onl
   // The systemd drop-in with which the installer takes over ("adopts") the unit. `folder` starts with skein's version.
   const dropIn = (folder: string, flags: readonly string[]) =>
     unitFiles({ name: 'x.service', dir: serverPaths.dir, adopted, folder, flags })[serverPaths.dropIn('x.service')]
-  t.notMatch(dropIn('0.5.0-adopted', flags), /^(?:ExecStart|Type)=/m, '0.5.0 never reports that it is ready')
+  t.notMatch(dropIn('0.10.0-adopted', flags), /^ExecStart=/m, "the unit's own line stays in force")
   t.match(
     dropIn('0.10.0-a', [...flags, '--keep-tasks']),
     /^Type=notify$[\s\S]*^ExecStart=\nExecStart=.* --name %H .* --keep-tasks$/m,

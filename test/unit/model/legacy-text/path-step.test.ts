@@ -1,11 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import {
-  type LegacyPathStepReason,
-  legacyPathStepText,
-  pathStepReasonOf,
-  withoutPublisher,
-} from '../../../../lib/model/legacy-text/path-step.js'
+import { type LegacyPathStepReason, legacyPathStepText, withoutPublisher } from '../../../../lib/model/legacy-text/path-step.js'
 
 const texts: Record<string, LegacyPathStepReason> = {
   'port 80 is published by service web': { code: 'published-port', port: 80, service: 'web' },
@@ -13,17 +8,12 @@ const texts: Record<string, LegacyPathStepReason> = {
   'service web is asleep, and cannot wake without a quorum; see skein status': { code: 'asleep', service: 'web', canWake: false },
 }
 
-t.test('the texts of 0.6.0 translate in both directions', async (t) => {
-  for (const [text, reason] of Object.entries(texts)) {
-    t.strictSame(pathStepReasonOf(text), reason)
-    t.equal(legacyPathStepText(reason), text)
-  }
-  t.equal(pathStepReasonOf('service web has no healthy task: the database is asleep'), undefined)
+t.test('each reason has its text', async (t) => {
+  for (const [text, reason] of Object.entries(texts)) t.equal(legacyPathStepText(reason), text)
 })
 
-t.test('every name survives a round trip, and is hidden from other namespaces', async () => {
+t.test('every name is hidden from other namespaces', async () => {
   const holds = (service: string): boolean =>
-    Object.values(texts).every((reason) => pathStepReasonOf(legacyPathStepText({ ...reason, service }))?.service === service) &&
     withoutPublisher(legacyPathStepText({ code: 'published-port', port: 80, service })) === 'port 80 is published by a service'
   fc.assert(fc.property(fc.stringMatching(/^[\w-]{1,63}$/), holds), { seed: 1 })
 })

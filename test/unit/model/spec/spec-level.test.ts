@@ -4,7 +4,7 @@
  * that is missing from that table ("unlisted") needs this release's level.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../lib/base/version.js'
+import { minimumLevel, releaseLevel } from '../../../../lib/base/version.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { newestFieldOf } from '../../../../lib/model/spec/spec-level.js'
@@ -18,7 +18,6 @@ t.test('a spec has the level of its newest field, at any depth', async (t) => {
   const cases: [ServiceSpec, string, number][] = [
     [specWith({ labels: { image: 'x' }, mode: { replicas: 2 } }, { env: { image: 'x' }, options: { any: 1 } }), '', 1],
     [specWith({ ports: undefined }, { secrets: ['a', { secret: 'b', target: 'c' }] }), '', 1],
-    [specWith({ mode: 'global' }), 'mode', 3],
     [specWith({ mode: { job: 'global' } }), 'mode.job', 3],
     [specWith({}, { secrets: ['a', { secret: 'b', uid: 1 }] }), 'task.secrets.uid', 3],
     [specWith({}, { resources: { limit: { pids: 9 } } }), 'task.resources.limit.pids', 3],
@@ -30,16 +29,16 @@ t.test('a spec has the level of its newest field, at any depth', async (t) => {
 
 t.test('a task with an unlisted field goes to no older worker', async (t) => {
   const { task } = resolveServiceSpec(specWith({}, { image: 'x', mounts: [{ type: 'tmpfs', target: '/t' }] })).resolved
-  t.equal(levelOfTask({ level: releaseLevel }, task), 3)
+  t.equal(levelOfTask(task), minimumLevel)
   const mounts = [{ type: 'tmpfs' as const, target: '/t', unlisted: true }]
-  t.equal(levelOfTask({ level: releaseLevel }, { ...task, mounts }), releaseLevel)
+  t.equal(levelOfTask({ ...task, mounts }), releaseLevel)
 })
 
 t.test('a refusal below the level names the field', async (t) => {
   const op = { op: 'service.create', id: 'a', spec: specWith({ ports: [{ target: 80, unlisted: 1 }] }) }
-  const rejection = levelRejection({ level: 4 } as never, [], [op as never])
+  const rejection = levelRejection({ level: minimumLevel } as never, [], [op as never])
   t.match(
     rejection?.error.message,
-    new RegExp(`^ports\\.unlisted of web: .*level ${releaseLevel}, and the cluster is at level 4`),
+    new RegExp(`^ports\\.unlisted of web: .*level ${releaseLevel}, and the cluster is at level ${minimumLevel}`),
   )
 })

@@ -33,7 +33,6 @@ function stepsOf(services: readonly IntendedService[], more: Partial<ReleaseInte
     inherited: [],
     isDetached: false,
     isRollback: false,
-    sharesAddresses: true,
     awaitsMigrations: true as const,
   }
   return new ReleasePlanner({ ...intent, ...more }).steps()
@@ -45,7 +44,7 @@ const outline = (...args: Parameters<typeof stepsOf>): string =>
     .flatMap((step) => ('name' in step ? step.name : isMigrationStep(step) ? `[${step.names}]` : []))
     .join(' ')
 
-t.test('changed services are written after their migrations, with exceptions for detached deploys and rollbacks', async (t) => {
+t.test('changed services are written after their migrations, except in a detached deploy', async (t) => {
   const shop = (kind: Kind) => [
     serviceOf('m', kind, job),
     serviceOf('web', kind, after('m')),
@@ -55,9 +54,11 @@ t.test('changed services are written after their migrations, with exceptions for
   ]
   t.equal(outline(shop('changed')), 'm other [m] web cron front')
   t.equal(outline(shop('new')), 'm web cron front other', 'a first deploy creates every service')
-  // A detached deploy holds back only scheduled jobs, and a rollback holds back nothing.
+  // A detached deploy holds back only scheduled jobs.
   t.equal(outline(shop('changed'), { isDetached: true }), 'm web front other [m] cron')
-  t.equal(outline(shop('changed'), { isRollback: true }), 'm web cron front other')
+  t.equal(outline(shop('changed'), { isRollback: true }), 'm other [m] web cron front')
+  const report = serviceOf('report', 'changed', { ...cron, dependsOn: ['web'] })
+  t.equal(outline([report, serviceOf('web', 'changed')]), 'web [] report', 'a scheduled job waits until its dependencies work')
   const chain = [
     serviceOf('a', 'keep', job),
     serviceOf('b', 'changed', { ...job, ...after('a') }),

@@ -2,9 +2,7 @@
  * Tests the order of the steps in a release (one deploy of a stack). A route should move to another service only once that
  * service works, a volume's next user starts only after the previous one has stopped, and pruning waits until all services work.
  *
- * There are two plans. Normally the leader runs the steps, and two services may declare one route (`sharesAddresses`): the old
- * one keeps it until a `serve` step. With older managers the client runs them, and only one service may declare a route. There,
- * `switch` moves it to the new service in one command, or `yield` first removes it from the old one.
+ * Two services may declare one route: the old one keeps it until a `serve` step.
  * `write` creates or updates a service, `prove` waits until all services work, and `wait` waits for the previous step to take
  * effect.
  */
@@ -27,56 +25,47 @@ const data = mounting()
 const outline = (steps: readonly ReleaseStep[]): string =>
   steps.flatMap((step) => ('name' in step ? `${step.type} ${step.name}` : /note|end/.test(step.type) ? [] : step.type)).join(', ')
 
-function plannerOf(before: ServicesByName, after: ServicesByName, sharesAddresses: boolean): ReleasePlanner {
+function plannerOf(before: ServicesByName, after: ServicesByName): ReleasePlanner {
   const services = Object.keys({ ...after, ...before }).map((name): IntendedService => {
     const [was, spec] = [before[name], after[name]].map((each) => each && { name, task: { image: 'app' }, ...each })
     const ports = (was && resolveServiceSpec(was).resolved.ports) ?? []
     const found = was && { id: name, version: 1, specVersion: 1, spec: was, ports, replicas: 1, isRolling: false }
     return { name, action: spec ? 'write' : 'prune', ...(spec && { spec }), ...(found && { found }) }
   })
-  return new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses })
+  return new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false })
 }
 
 /**
- * Columns: the services before and after the deploy, the leader's steps, and the client's steps if they differ. The rows:
+ * Columns: the services before and after the deploy, and the steps. The rows:
  * 1. Nothing moves.
  * 2. b replaces a, and takes its route.
- * 3. b takes /api, which a's wider route has served. Only the leader treats that as a move.
+ * 3. b takes /api, which a's wider route has served.
  * 4. b takes the route but depends on a, so a must be updated first.
  * 5. b replaces a, and takes its volume.
  * 6. The same, but a is global and cannot be scaled to zero, so it is removed first.
  * 7. a stays, and passes its volume to b.
  * 8. Both are pruned, the dependent service first.
  */
-const table: readonly (readonly [ServicesByName, ServicesByName, string, string?])[] = [
+const table: readonly (readonly [ServicesByName, ServicesByName, string])[] = [
   [{ a: routesAt('/') }, { a: routesAt('/') }, 'write a'],
-  [
-    { a: routesAt('/') },
-    { b: routesAt('/') },
-    'write b, prove, serve b, remove a',
-    'write b, prove, switch b, remove a, write b',
-  ],
-  [{ a: routesAt('/') }, { a: routesAt('/'), b: routesAt('/api') }, 'write b, prove, serve b, write a', 'write a, write b'],
-  [{ a: routesAt('/') }, { a: {}, b: { ...routesAt('/'), dependsOn: ['a'] } }, 'write a, write b', 'yield a, write a, write b'],
+  [{ a: routesAt('/') }, { b: routesAt('/') }, 'write b, prove, serve b, remove a'],
+  [{ a: routesAt('/') }, { a: routesAt('/'), b: routesAt('/api') }, 'write b, prove, serve b, write a'],
+  [{ a: routesAt('/') }, { a: {}, b: { ...routesAt('/'), dependsOn: ['a'] } }, 'write a, write b'],
   [{ a: data }, { b: data }, 'stop a, wait, write b, prove, remove a'],
   [{ a: { ...data, mode: 'global' } }, { b: data }, 'remove a, wait, write b, prove'],
   [{ a: data }, { b: data, a: {} }, 'write a, wait, write b'],
   [{ a: {}, b: { dependsOn: ['a'] } }, {}, 'prove, remove b, wait, remove a'],
 ]
 
-t.test('the leader and the client each get the expected steps', async (t) => {
-  for (const [before, after, leader, client = leader] of table)
-    t.strictSame(
-      [true, false].map((shares) => outline(plannerOf(before, after, shares).steps())),
-      [leader, client],
-    )
+t.test('each deploy gets the expected steps', async (t) => {
+  for (const [before, after, steps] of table) t.equal(outline(plannerOf(before, after).steps()), steps)
 })
 
 t.test(
   'wherever a release fails, nothing is pruned, and a stopped service starts only after its successor has gone',
   async () => {
     for (const [before, after] of table) {
-      const planner = plannerOf(before, after, true)
+      const planner = plannerOf(before, after)
       const steps = planner.steps()
       for (const failed of steps.keys()) {
         const results = steps.slice(0, failed).map(() => ({ service: { id: '', specVersion: 1 } }))

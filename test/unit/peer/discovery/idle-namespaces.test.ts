@@ -9,13 +9,13 @@ import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../../lib/overlay/gossip/index.js'
 import { NetworkGossip, type NetworkGossipOptions } from '../../../../lib/peer/discovery/network-gossip.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { found, node, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 t.test('a namespace has a gossip scope only while it has tasks', async (t) => {
   const { store, submit } = await openHarness()
   const [service, worker] = ['web000000000', 'node00000000']
-  await submit(found)
-  await submit({ op: 'cluster.level', level: 5 }, ...node(worker))
+  await submit(found, newestLevel)
+  await submit(...node(worker))
   await submit(
     ...Array.from({ length: 1_000 }, (_, at): Op => ({ op: 'namespace.create', id: `id${at}`, name: `n${at}`, labels: {} })),
   )

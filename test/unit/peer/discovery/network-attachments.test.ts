@@ -5,7 +5,7 @@
 import t from 'tap'
 import { NetworkAttachments } from '../../../../lib/peer/discovery/network-attachments.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { found, node, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 const id = 'network0000a'
 
@@ -17,7 +17,7 @@ async function setUp() {
   const changeFlags: boolean[] = []
   followed.reset(store.view())
   store.onChange((changes) => changeFlags.push(followed.follow(store.view(), changes)))
-  await submit(found, ...node('n1'), ...node('n2'), { op: 'network.create', id, name: 'a', labels: {} })
+  await submit(found, newestLevel, ...node('n1'), ...node('n2'), { op: 'network.create', id, name: 'a', labels: {} })
   const spec = { name: 'web', task: { command: ['x'], networks: ['a', 'default'] } }
   await submit({ op: 'service.create', id: 'service00001', spec })
   const create: Op = { op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 3, desired: 'running' }

@@ -15,7 +15,7 @@ import type { PeerMembership } from '../../../../lib/peer/membership/peer-member
 import { endpointTable, networkOf, scopeOf } from '../../../../lib/protocol/contract/peers/endpoint-rows.js'
 import type { AssignedTask, TaskReport } from '../../../../lib/protocol/contract/peers/session.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { found, type Harness, node as nodeOps, openHarness } from '../../protocol/store/harness.js'
+import { found, type Harness, newestLevel, node as nodeOps, openHarness } from '../../protocol/store/harness.js'
 import { aTask } from '../../runtime/agent/fakes.js'
 
 type Pool = PeerGossipOptions['pool']
@@ -75,13 +75,14 @@ export class NetworkGossipSim {
   static async open(nodes: readonly string[], seed = 1, clock = new ManualClock()): Promise<NetworkGossipSim> {
     const harness = await openHarness()
     const sim = new NetworkGossipSim(harness, seed, clock)
-    const service = (id: string, name: string, network: NetworkRef): Op[] => [
-      { op: 'network.create', ...network, labels: {} },
-      { op: 'service.create', id, spec: { name, task: { command: ['x'], networks: [network.name] } } },
-    ]
+    const service = async (id: string, name: string, network: NetworkRef): Promise<void> => {
+      await harness.submit({ op: 'network.create', ...network, labels: {} })
+      await harness.submit({ op: 'service.create', id, spec: { name, task: { command: ['x'], networks: [network.name] } } })
+    }
     // `found` is the store operation that bootstraps the cluster.
-    await harness.submit(found, ...nodes.flatMap((id) => nodeOps(id)))
-    await harness.submit(...service(serviceA, 'a-service', networkA), ...service(serviceB, 'b-service', networkB))
+    await harness.submit(found, newestLevel, ...nodes.flatMap((id) => nodeOps(id)))
+    await service(serviceA, 'a-service', networkA)
+    await service(serviceB, 'b-service', networkB)
     for (const id of nodes) sim.start(id)
     sim.run(1_000)
     return sim

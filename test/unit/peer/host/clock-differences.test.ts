@@ -61,7 +61,7 @@ t.test('clock offsets are estimated from row timestamps, ignoring transit delay'
   for (const [what, rows, expected] of cases) t.equal(afterRows(rows), expected, what)
 })
 
-t.test('a row without a timestamp, as from skein 0.1.0, gives no estimate, and a removed node is forgotten', async (t) => {
+t.test('a row without a timestamp gives no estimate, and a removed node is forgotten', async (t) => {
   const clocks = new ClockDifferences()
   clocks.saw('w1', { count: 1 }, 5)
   t.equal(clocks.aheadMs('w1'), undefined)

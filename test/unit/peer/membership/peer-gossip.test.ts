@@ -8,7 +8,7 @@ import { encode } from '../../../../lib/base/wire/index.js'
 import { encodeGossip } from '../../../../lib/overlay/gossip/messages.js'
 import { PeerGossip, type PeerGossipOptions } from '../../../../lib/peer/membership/peer-gossip.js'
 import { loadPeriodMs, managersScope } from '../../../../lib/protocol/contract/peers/worker-rows.js'
-import { found, node, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, node, openHarness } from '../../protocol/store/harness.js'
 
 const [manager, worker] = ['manager00001', 'worker000001']
 
@@ -16,7 +16,7 @@ t.test(
   'a node’s report is visible until it goes stale, hidden while the node is down, and refused once it is removed',
   async (t) => {
     const { store, clock, submit } = await openHarness()
-    await submit(found, ...node(worker))
+    await submit(found, newestLevel, ...node(worker))
     let deliver: (from: { readonly node: string; readonly role: 'worker' }, bytes: Uint8Array) => void = () => undefined
     const pool = {
       link: () => undefined,

@@ -62,7 +62,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
       },
       stream: async function* (to, _method, _params, { signal } = {}) {
         streams.push(to)
-        yield { from: to }
+        yield { specs: [], set: [], remove: [], rest: { from: to } }
         await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }))
         throw new SkeinError('ERR_SKEIN_ABORTED', 'over', { what: 'stream' })
       },
@@ -265,7 +265,10 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   await found.api.beat('worker1', 's')
   t.equal(requests.at(-1), `${preferred} session.beat`)
   t.same(streams, [away, preferred])
-  t.same(reported, [{ from: away }, { from: preferred }])
+  t.same(
+    reported,
+    [away, preferred].map((from) => ({ from, set: [], remove: [] })),
+  )
   lose(preferred)
   t.equal(found.closed.aborted, true, 'and now it ends with that link')
   over.abort()

@@ -6,10 +6,13 @@ import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../../lib/base/errors.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
+import { levelFor } from '../../../../lib/model/capabilities.js'
+import { ownSoftware } from '../../../../lib/model/level.js'
 import { descriptionAtLevel } from '../../../../lib/model/nodes/check-node.js'
 import type { DriverStatus, NodeDescription } from '../../../../lib/model/nodes/node.js'
 import type { CallOptions, RpcContext, RpcHandler } from '../../../../lib/overlay/transport/index.js'
 import { installSessionHandlers } from '../../../../lib/peer/session/session-handlers.js'
+import { piecesOf } from '../../../../lib/protocol/contract/peers/assignment-pieces.js'
 import type { Assignments, SessionApi } from '../../../../lib/protocol/contract/peers/session.js'
 
 const hello = {
@@ -134,7 +137,7 @@ t.test('a follower forwards a session under the link’s authenticated id, and n
   })
   t.equal(await tell('mb', 'session.leave', { session: 's1' }), null)
   const stream = (send('mb', 'session.assignments', { session: 's1' }) as AsyncIterable<unknown>)[Symbol.asyncIterator]()
-  t.same((await stream.next()).value, assignments)
+  t.same((await stream.next()).value, [...piecesOf(assignments)][0])
   await t.rejects(stream.next(), { code: 'ERR_SKEIN_NOT_LEADER' })
   t.same(requests, [
     'open worker000001 w:1',
@@ -222,10 +225,12 @@ t.test('when the link pool stops, a batched heartbeat is rejected and leaves no 
 })
 
 t.test('every field of a description reaches the leader, and is recorded from its feature level on', async (t) => {
-  const atLevel3 = { runtime: 'Docker', trouble: 'down', namesObstacle: 'no iptables', allowsPrivileged: true }
-  const atLevel6 = { ...atLevel3, warning: 'slow' }
   const docker: Required<Omit<DriverStatus, 'health'>> = {
-    ...atLevel6,
+    runtime: 'Docker',
+    trouble: 'down',
+    namesObstacle: 'no iptables',
+    allowsPrivileged: true,
+    warning: 'slow',
     setAside: [{ name: 'db.1', service: 'db', reason: 'missing' }],
   }
   const description: Required<NodeDescription> = {
@@ -234,17 +239,13 @@ t.test('every field of a description reaches the leader, and is recorded from it
     driverStatus: { docker },
     driverAbilities: { docker: ['exec'] },
     generic: { gpu: 1 },
-    software: { version: '0.9.0', level: 9 },
+    software: ownSoftware,
   }
   const { descriptions, tell } = managers()
   for (const manager of ['ma', 'mb']) await tell(manager, 'session.open', { ...hello, description })
   t.strictSame(descriptions, [description, description])
-  t.strictSame(
-    [2, 3, 5, 6, 8, 9].map((level) => descriptionAtLevel(description, level).driverStatus?.docker),
-    [undefined, atLevel3, atLevel3, atLevel6, atLevel6, docker],
-  )
-  t.strictSame(
-    [4, 5].map((level) => descriptionAtLevel(description, level).generic),
-    [undefined, { gpu: 1 }],
-  )
+  t.strictSame(descriptionAtLevel(description, ownSoftware.level), description)
+  // No field is newer than the last release so far, so the test declares one.
+  const genericAt = (level: number) => descriptionAtLevel(description, level, { generic: 'rollouts' }).generic
+  t.strictSame([genericAt(levelFor('rollouts') - 1), genericAt(levelFor('rollouts'))], [undefined, { gpu: 1 }])
 })

@@ -2,11 +2,11 @@
  * Tests the founding token, with which managers bootstrap a cluster. It holds a seed from which the cluster id, the root
  * certificate and the managers' join secret are derived, so the root's signature must be deterministic too.
  */
-import { createPublicKey, randomBytes, verify } from 'node:crypto'
+import { createHash, randomBytes, verify } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { p256Order, publicPointOf, signDeterministically } from '../../../../lib/protocol/security/deterministic-ecdsa.js'
+import { signDeterministically } from '../../../../lib/protocol/security/founding-root.js'
 import {
   certificateLifetimes,
   checkSecret,
@@ -29,7 +29,7 @@ const seed = Buffer.from('5e'.repeat(32), 'hex')
 const nowMs = Date.UTC(2026, 0, 1)
 
 t.test('signatures are those of RFC 6979 A.2.5', async (t) => {
-  const scalar = 0xc9afa9d845ba75166b5c215767b1d6934e50c3db36e89b127b8a622b120f6721n
+  const scalar = Buffer.from('c9afa9d845ba75166b5c215767b1d6934e50c3db36e89b127b8a622b120f6721', 'hex')
   const hex = (message: string): string => Buffer.from(signDeterministically(scalar, Buffer.from(message))).toString('hex')
   t.equal(
     hex('sample'),
@@ -41,13 +41,22 @@ t.test('signatures are those of RFC 6979 A.2.5', async (t) => {
   )
 })
 
+t.test('roots and signatures have the same bytes as in 0.10.0, whether s is high or low', async (t) => {
+  const all = createHash('sha256')
+  for (let byte = 0; byte < 32; byte++) {
+    const { issuer, certificate } = foundingRoot(Buffer.alloc(32, byte))
+    all.update(certificate).update(issuer.sign?.(Buffer.of(byte)) as Uint8Array)
+  }
+  // Computed by 0.10.0. 14 of the 32 messages have a high s.
+  t.equal(all.digest('hex'), '6f13d8497421528bb33f7ba07fd0d3048ad14acd0bf95ccabc36ea50a632ec6f')
+})
+
 t.test('Node verifies every deterministic signature', async (t) => {
   fc.assert(
-    fc.property(fc.bigInt(1n, p256Order - 1n), fc.uint8Array({ maxLength: 100 }), (scalar, message) => {
-      const point = publicPointOf(scalar)
-      const [x, y] = [point.subarray(1, 33), point.subarray(33)].map((half) => half.toString('base64url'))
-      const key = createPublicKey({ key: { kty: 'EC', crv: 'P-256', x, y } as never, format: 'jwk' })
-      return verify('sha256', message, { key, dsaEncoding: 'ieee-p1363' }, signDeterministically(scalar, message))
+    fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 100 }), (seed, message) => {
+      const { issuer, certificate } = foundingRoot(seed)
+      const key = readCertificate(certificate).x509.publicKey
+      return verify('sha256', message, { key, dsaEncoding: 'ieee-p1363' }, issuer.sign?.(message) as Uint8Array)
     }),
     { numRuns: 50 },
   )

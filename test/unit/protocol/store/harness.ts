@@ -1,8 +1,11 @@
 // Opens the cluster state store without Raft, so that commands commit at once, and builds the operations that tests often submit.
+
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { Storage } from '../../../../lib/base/storage/index.js'
+import { releaseLevel } from '../../../../lib/base/version.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { defaultClusterSettings } from '../../../../lib/model/cluster.js'
+import { ownSoftware } from '../../../../lib/model/level.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { type Propose, Store } from '../../../../lib/protocol/store/store.js'
 import type { Tables } from '../../../../lib/protocol/store/tables.js'
@@ -55,13 +58,16 @@ export function clusterWrites({ store }: Pick<Harness, 'store'>): () => number {
 
 export const put = (key: string, text = 'v'): Op => ({ op: 'kv.put', key, value: Uint8Array.from(Buffer.from(text)) })
 
-/** The operation that bootstraps a cluster. */
+/** The operation that bootstraps a cluster, at feature level 1. */
 export const found: Op = {
   op: 'cluster.found',
   id: 'cluster00001',
   access: someAccess,
   settings: defaultClusterSettings,
 }
+
+/** The operation that raises a cluster to the feature level of this release. */
+export const newestLevel: Op = { op: 'cluster.level', level: releaseLevel }
 
 /** A sample node description. */
 export const description = {
@@ -71,6 +77,7 @@ export const description = {
   pid: 1,
   resources: { cpuNanos: 2e9, memoryBytes: 2 ** 30 },
   drivers: ['process'],
+  software: ownSoftware,
 }
 
 /** The operations that add a ready worker. */

@@ -8,7 +8,7 @@ import { type MachineRecord, machinesMax, tailBytesMax } from '../../../../lib/m
 import { brokenInvariants, type Tables } from '../../../../lib/protocol/store/index.js'
 import type { MachineOp } from '../../../../lib/protocol/store/resources/machine/ops.js'
 import { fullTailRejection } from '../../../../lib/protocol/store/resources/machine/ops.js'
-import { description, found, openHarness } from './harness.js'
+import { found, openHarness } from './harness.js'
 
 const [name, data] = ['m', Uint8Array.of(1)]
 const append: MachineOp = { op: 'machine.append', name, data }
@@ -73,24 +73,4 @@ t.test('the number of machines and the tail are limited', async (t) => {
     code: 'ERR_SKEIN_TOO_LARGE',
     message: /: why$/,
   })
-})
-
-t.test('below level 4 no operation reaches the log, and the refusal names the older manager', async (t) => {
-  const { submit, log } = await openHarness()
-  const [id, software] = ['node00000001', { version: '0.3.0', level: 3 }]
-  await submit(
-    found,
-    { op: 'cluster.level', level: 3 },
-    { op: 'node.create', id, name: 'old', role: 'manager', availability: 'active', labels: {}, address: '', raftId: 1 },
-    { op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } },
-  )
-  for (const op of [
-    { op: 'machine.open', name },
-    append,
-    piece('a', 1, 0),
-    switchTo('a', 1),
-    { op: 'machine.remove', name },
-  ] as const)
-    await t.rejects(submit(op), { code: 'ERR_SKEIN_PRECONDITION', message: /level 4.*old \(0\.3\.0\)/ })
-  t.equal(log.length, 1)
 })

@@ -148,18 +148,14 @@ t.test('each quota refuses with its numbers, and only in its namespace', async (
   }
 })
 
-t.test('operations need level 5 and an existing namespace', async (t) => {
+t.test('operations need an existing namespace', async (t) => {
   const ops: Op[] = [
     { op: 'kv.delete', key: 'k', namespace: 'none' },
     { op: 'lease.end', wallMs, lease: 'l', namespace: 'none' },
     { op: 'machine.open', name: 'none/m' },
   ]
-  const [old, { submit }] = [await openHarness(), await open()]
-  await old.submit(found, { op: 'cluster.level', level: 4 })
+  const { submit } = await open()
   for (const op of ops) {
-    await t.rejects(old.store.submit([op], { by: 'leader', signal: AbortSignal.abort() }), {
-      message: /^namespace none: .* level 5/,
-    })
     await t.rejects(submit(op), { code: 'ERR_SKEIN_NOT_FOUND', message: /^namespace none/ })
   }
 })

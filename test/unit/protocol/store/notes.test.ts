@@ -1,9 +1,10 @@
 /**
- * Tests `note`, an optional text on services, secrets, configs and networks. It needs feature level 5, a protocol version that
- * all managers must support. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ * Tests `note`, an optional text on services, secrets, configs and networks. `openHarness` opens a store
+ * whose commands commit at once, and `found` bootstraps the cluster.
  */
 import { Readable } from 'node:stream'
 import t from 'tap'
+import { releaseLevel } from '../../../../lib/base/version.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { snapshotChunks, type Tables, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
@@ -19,16 +20,9 @@ const ops: readonly Op[] = [
   { op: 'network.create', id: 'network00001', ...head },
 ]
 
-t.test('a note is refused by name below level 5', async (t) => {
-  const { store, submit } = await openHarness()
-  await submit(found, { op: 'cluster.level', level: 4 })
-  for (const op of ops)
-    await t.rejects(store.submit([op], { by: 'leader', signal: AbortSignal.abort() }), { message: /^note of a: .* level 5/ })
-})
-
 t.test('notes are in snapshots and backups, and a new note makes no new version', async (t) => {
   const { store, submit } = await openHarness()
-  await submit(found, { op: 'cluster.level', level: 5 })
+  await submit(found, { op: 'cluster.level', level: releaseLevel })
   await submit(...ops)
   const copy = await tablesFromChunks(Readable.from(snapshotChunks(store.view() as Tables)))
   const saved = [...rowsToBackUp(copy.rows(), ({ sealed }) => sealed)].filter((row) =>

@@ -104,7 +104,7 @@ t.test(
 )
 
 t.test('volumes count from the specs, and a namespace that is then over its quota works without growth', async (t) => {
-  const cluster = new TenantCluster({ shop: { quota: { volumes: 1 } }, blog: { quota: { volumes: 1 } } })
+  const cluster = new TenantCluster({ shop: { quota: { volumes: 1 } }, blog: { quota: { volumes: 1 } } }, 5)
   const { tables } = cluster
   const mounting = (...sources: string[]) => ({
     image: 'app',

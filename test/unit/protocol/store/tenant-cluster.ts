@@ -3,6 +3,7 @@
  * nodes and time under the test's control. Service specs are validated and resolved before they are applied, as on a real leader.
  */
 
+import { releaseLevel } from '../../../../lib/base/version.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../lib/model/spec/service.js'
 import type { SettingsChange } from '../../../../lib/model/tenants/namespace-settings.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
@@ -12,8 +13,8 @@ import { BenchCluster, type NodeShape } from '../../control/orchestrator/bench-c
 export const gib = 2 ** 30
 
 export class TenantCluster extends BenchCluster {
-  /** Creates each namespace with its settings. `level` is the feature level, the protocol version that all managers support. */
-  constructor(namespaces: Readonly<Record<string, SettingsChange>>, level = 5) {
+  /** Creates each namespace with its settings. Only tests of the store's old rules set `level`. */
+  constructor(namespaces: Readonly<Record<string, SettingsChange>>, level = releaseLevel) {
     super({ level })
     for (const [name, settings] of Object.entries(namespaces))
       this.apply({ op: 'namespace.create', id: `ns-${name}`, name, labels: {}, settings })
@@ -24,10 +25,7 @@ export class TenantCluster extends BenchCluster {
   }
 
   override node(name: string, shape: NodeShape = {}): string {
-    const id = super.node(name, { drivers: ['docker', 'process'], ...shape })
-    const description = { ...this.tables.node(id)!.description!, software: { version: '0.5.0', level: 5 } }
-    this.apply({ op: 'node.status', id, state: 'ready', message: '', description })
-    return id
+    return super.node(name, { drivers: ['docker', 'process'], ...shape })
   }
 
   change(name: string, settings: SettingsChange): void {

@@ -27,7 +27,7 @@ const validOptions = {
 } satisfies RaftRunnerOptions
 
 /** Options that are true or false. */
-const flags: readonly string[] = ['leaseReads', 'restsWhenIdle', 'deduplicates', 'marksNewMembers']
+const flags: readonly string[] = ['leaseReads', 'restsWhenIdle', 'waitsForStandby', 'deduplicates', 'marksNewMembers']
 
 const integerOptions = {
   id: [1, 2 ** 48 - 1],

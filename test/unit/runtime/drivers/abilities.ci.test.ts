@@ -22,7 +22,6 @@ import {
 import { hostsIn } from '../../../../lib/model/spec/remote-needs.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { TaskTemplate } from '../../../../lib/model/spec/service.js'
-import { levelOfSpec } from '../../../../lib/model/spec/spec-level.js'
 import { declarationsOf } from '../../../../lib/runtime/drivers/declaration.js'
 import { type DriverAbility, dockerDriver, inlineDriver, processDriver } from '../../../../lib/runtime/drivers/index.js'
 
@@ -119,10 +118,7 @@ t.test(
   },
 )
 
-t.test('mounts without an image need level 5, and no built-in driver takes them', async (t) => {
-  // `levelOfSpec` is the feature level (protocol version) that all managers must support before the spec is accepted.
-  t.equal(levelOfSpec({ name: 'web', task: { driver: 'mine', mounts } }), 5)
-  t.equal(levelOfSpec({ name: 'web', task: { driver: 'mine', image: 'web', mounts } }), 3)
+t.test('no built-in driver takes mounts without an image', async (t) => {
   for (const driver of ['process', 'inline', 'docker'])
     t.throws(() => resolveServiceSpec({ name: 'web', task: { driver, command: ['x'], mounts } }), /applies only to containers/)
 })

@@ -6,23 +6,21 @@
 
 import t from 'tap'
 import { CatalogSource } from '../../../../lib/control/dispatcher/catalog-source.js'
-import { namespaceOps } from '../../../../lib/protocol/store/resources/namespace/ops.js'
 import { Catalog } from '../../../../lib/runtime/discovery/index.js'
 import {
   blocksMetadata,
   isolatedBridgesIn,
   isolationScript,
 } from '../../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
-import { found, openHarness } from '../../protocol/store/harness.js'
+import { found, newestLevel, openHarness } from '../../protocol/store/harness.js'
 
 const [network, id] = ['shop00000000', 'web000000000']
 const bridge = { device: 'br-1', range: '10.208.2.0/23' }
 
 t.test("the nodes follow the namespace's setting, and keep it while a removed service stops", async (t) => {
   const { store, submit } = await openHarness()
-  // Bootstraps a cluster in the store. The setting needs feature level (protocol version) 8.
-  await submit(found)
-  await submit({ op: 'cluster.level', level: 8 })
+  // Bootstraps a cluster in the store.
+  await submit(found, newestLevel)
   const source = new CatalogSource()
   store.onChange((changes) => void source.apply(store.view(), changes))
   const [next, catalog] = [source.reader(), new Catalog()]
@@ -39,7 +37,6 @@ t.test("the nodes follow the namespace's setting, and keep it while a removed se
   await submit({ op: 'namespace.create', id: network, name: 'shop', labels: {} })
   await submit({ op: 'service.create', id, namespace: 'shop', spec: { name: 'web', task: { image: 'web' } } })
   t.equal(blocks(), false, 'off by default')
-  t.match(namespaceOps['namespace.update'].needs?.({ name: 'shop', labels: {}, settings: { blockMetadata: true } }), { level: 8 })
   await set(true)
   t.equal(blocks(), true)
   await set(false)

@@ -99,3 +99,9 @@ t.test('the client is the last address that is not a trusted proxy', async (t) =
   )
   t.doesNotThrow(() => fc.assert(check, seeded), 'the address is always an address')
 })
+
+t.test('an IPv6 address that ends in dotted numbers does not become an IPv4 address', async (t) => {
+  const ends = { source: { host: '::10.0.0.1', port: 1 }, destination: { host: '::1', port: 2 } }
+  for (const version of ['v1', 'v2'] as const)
+    t.has(parseProxyHeader(proxyHeader(version, ends)), { ends: { source: { host: '::a00:1' } } }, version)
+})

@@ -63,6 +63,7 @@ t.test('a client is an IPv4 address in any spelling, or an IPv6 /64', async (t) 
     ['2001:db8::', '2001:0DB8:0:0:1:2:3:4', '2001:db8::ffff:192.0.2.1'],
     ['2001:db8:0:1::1', '2001:db8::1:0:0:0:2'],
     ['fe80::1%eth0', 'fe80::2'],
+    ['::192.0.2.1', '::1'],
     ['', 'unknown'],
   ]
   for (const same of clients) t.equal(new Set(same.map(clientOf)).size, 1, same.join(' '))

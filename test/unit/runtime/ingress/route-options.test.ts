@@ -4,10 +4,8 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { withGuardsHidden } from '../../../../lib/control/dispatcher/legacy/guarded-routes.js'
 import type { CatalogService } from '../../../../lib/model/traffic/catalog.js'
 import { readUsers } from '../../../../lib/model/traffic/htpasswd.js'
-import { RouteIndex } from '../../../../lib/model/traffic/http-route.js'
 import { Catalog } from '../../../../lib/runtime/discovery/index.js'
 import { chooseCoding } from '../../../../lib/runtime/ingress/proxy/http/options/compress.js'
 import { findService } from '../../../../lib/runtime/ingress/proxy/http/options/forward-auth.js'
@@ -28,27 +26,20 @@ function catalogOf(services: readonly CatalogService[]): Catalog {
   return catalog
 }
 
-t.test('an older node without route options sends requests for a protected host to a service without tasks', async (t) => {
+t.test('the protected routes that a leader of 0.10.0 has hidden are restored, and their stand-in is dropped', async (t) => {
   const routes = [
     { host: 'a.test', path: '/', portIndex: 0 },
     { host: 'a.test', path: '/admin', portIndex: 0, allow: ['::1'] },
     { host: 'b.test', path: '/', portIndex: 0, compress: true },
   ]
-  const wildcard = service('wide', { routes: [{ host: '*', path: '/', portIndex: 0 }] })
-  // An older node would ignore `allow`. So the leader moves the routes of such a host into a field that only current nodes read,
-  // and adds the stand-in service `web-guarded`. `old` routes as an older node would; a current catalog restores the real routes.
-  const sent = [...withGuardsHidden(service('web', { routes })), ...withGuardsHidden(wildcard)].filter(
-    (each) => each !== undefined,
-  )
-  const old = new RouteIndex(sent.flatMap(({ id, routes = [] }) => routes.map((route) => ({ ...route, id }))))
-  t.same(
-    [old.find('a.test', '/admin')?.id, old.find('a.test', '/ADMIN')?.id, old.find('b.test', '/')?.id],
-    ['web-guarded', 'web-guarded', 'web'],
-  )
+  const sent = [
+    service('web', { routes: routes.slice(2), guarded: { routes } }),
+    service('web-guarded', { isStandIn: true, routes: routes.slice(0, 2).map(({ allow, ...route }) => route) }),
+  ]
   const copy = catalogOf(catalogOf(sent).snapshot().services)
   t.same(
     copy.services().map((each) => each.routes),
-    [routes, wildcard.routes],
+    [routes],
   )
 })
 

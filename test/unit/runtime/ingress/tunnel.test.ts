@@ -12,7 +12,7 @@ import { frameTypes, headerOf, payloadBytesMax } from '../../../../lib/runtime/i
 import { Tunnel, type TunnelUser } from '../../../../lib/runtime/ingress/proxy/tunnel/tunnel.js'
 import { budgetBytes, initialWindowBytes, windowBytesMax } from '../../../../lib/runtime/ingress/proxy/tunnel/window.js'
 
-const requestFor = (task: string) => ({ task, port: { protocol: 'tcp' }, isLastResort: false }) as const
+const requestFor = (task: string) => ({ task, port: { protocol: 'tcp' }, isLastResort: false, carries: 'http' }) as const
 
 /**
  * Both ends of a tunnel, over an in-memory connection that splits chunks at random. The task `echo` echoes, `deaf` never reads,

@@ -111,10 +111,11 @@ t.test('a start does not report a crash from before the stop', async (t) => {
   t.strictSame(warned, [])
 })
 
-t.test('converge warns if it is only awaited, and takes the options of earlier releases', async (t) => {
+t.test('converge warns if it is only awaited, and refuses a removed option', async (t) => {
   const { peer, logged } = await start(t)
   await peer.services.create(specOf('web'))
-  const steps = await all(await Promise.resolve(peer.services.converge('web', { deadlineMs: 0 })))
+  t.throws(() => peer.services.converge('web', { timeoutMs: 1 } as never), /unknown option timeoutMs; did you mean deadlineMs/)
+  const steps = await all(await Promise.resolve(peer.services.converge('web')))
   t.same([steps.length > 1, logged], [true, []])
   await Promise.resolve(peer.services.converge('web'))
   await eventually('it warns', async () => logged.length > 0)

@@ -123,12 +123,12 @@ t.test(
     const peer = await startPeer(t, {})
     await peer.namespaces.create({ name: 'shop', quota: { accessKeys: 2 } })
     await peer.access.create({ name: 'root', role: 'admin' })
-    t.match(await peer.access.create({ name: 'ci', role: 'deployer' }), {
-      reach: 'namespace',
-      warning: /effectively a cluster admin/,
-    })
-    const boss = await peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' })
-    t.equal(boss.warning, undefined)
+    const warnings: string[] = []
+    const onWarning = (text: string) => void warnings.push(text)
+    t.match(await peer.access.create({ name: 'ci', role: 'deployer' }, { onWarning }), { reach: 'namespace' })
+    t.match(warnings.splice(0), [/effectively a cluster admin/])
+    const boss = await peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once', onWarning })
+    t.strictSame(warnings, [])
     await t.rejects(peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' }), {
       code: 'ERR_SKEIN_ALREADY_EXISTS',
       message: /cannot be shown again/,
@@ -227,7 +227,7 @@ t.test("a namespace's key checks the health of that namespace", async (t) => {
 })
 
 t.test("a namespace's health check fails if the quorum is lost while it runs", async (t) => {
-  const { client, managers } = await startCluster(t)
+  const { client, managers } = await startCluster(t, { options: { managers: 3 } })
   const monitor = await connect((await client.access.create({ name: 'monitor', role: 'viewer' })).key)
   t.teardown(() => monitor.stop())
   const survivor = managers.find(({ peer }) => !peer.leading)

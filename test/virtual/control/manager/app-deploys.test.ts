@@ -7,19 +7,19 @@ import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
-import { OwnVote } from '../../../../lib/control/manager/members/own-vote.js'
+import { VoteDesk } from '../../../../lib/control/manager/members/vote-desk.js'
 import { createQueue } from '../../../../lib/features/queues/index.js'
-import { makeFoundingToken, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../../../lib/index.js'
+import { type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../../../lib/index.js'
 import { split, TestNode } from '../../../cluster/test-nodes.js'
 import { network } from '../../network.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from '../../support.js'
+import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer, type Teardown } from '../../support.js'
 
 /**
  * Prepares `count` addresses that share one join string. `start(index)` starts a manager on one, and `logged` searches the
  * warnings and errors of all.
  */
 async function fleet(t: Teardown, count: number) {
-  const [token, at] = [makeFoundingToken(), (await freePorts(count)).map((port) => `127.0.0.1:${port}`)]
+  const [token, at] = [newToken(), (await freePorts(count)).map((port) => `127.0.0.1:${port}`)]
   const lines: string[] = []
   const record = (_: object, line: string): void => void lines.push(line)
   const common = { join: `skein://${token}@${at.join()}`, logger: { ...silentLogger, warn: record, error: record } }
@@ -58,7 +58,7 @@ for (const [count, hasDisks] of [
     await eventually('the jobs run', async () => running === count)
     const fresh = await generation(count)
     const first = fresh[0] as Peer
-    t.equal((await votersOf(first)).length, 2 * count, 'a new manager votes when its start resolves')
+    t.equal((await votersOf(first)).length, 2 * count - 1, 'the votes have moved when a start resolves')
     const stopped = Promise.all(old.map((peer) => peer.stop({ timeoutMs: 8_000 })))
     await pass(1_000)
     t.strictSame(
@@ -106,25 +106,29 @@ t.test('a stopping instance without a disk keeps its job through a pause while i
   t.equal((await fresh.peer.nodes.list()).items.length, 3)
 })
 
-t.test('a manager that resigned votes again after a restart', async (t) => {
+t.test('a manager that resigned can vote again after a restart', async (t) => {
   const [{ start }, dir] = [await fleet(t, 2), freshDir(t)]
   const old = await start(0, { dir, expect: 1 })
   const fresh = await start(1, { dir: freshDir(t) })
   await old.stop()
   t.strictSame(await votersOf(fresh), ['m1'])
-  await start(0, { dir })
-  t.strictSame(await votersOf(fresh), ['m0', 'm1'])
+  const returned = await start(0, { dir })
+  await fresh.stop()
+  t.strictSame(await votersOf(returned), ['m0'])
 })
 
-t.test('managers that stop without a replacement keep their votes, and the last one logs how to regain the quorum', async (t) => {
+t.test('managers on fixed hosts keep their votes when they stop, and the last one logs how to regain the quorum', async (t) => {
   const [{ start, logged }, dirs] = [await fleet(t, 3), [freshDir(t), freshDir(t), freshDir(t)]]
-  const [last, ...others] = (await Promise.all(dirs.map((dir, at) => start(at, { dir, expect: 3 })))) as [Peer, ...Peer[]]
+  const [last, ...others] = (await Promise.all(dirs.map((dir, at) => start(at, { dir, expect: 3, managers: 3 })))) as [
+    Peer,
+    ...Peer[],
+  ]
   await last.kv.increment('orders')
   for (const peer of others) await peer.stop()
   await pass(65_000)
   t.equal(logged(/1 of 3 voters \(missing: m1, m2\).*Restart.*skein raft recover/).length, 2)
   t.strictSame([last.ready(), last.live()], [false, true])
-  await start(1, { dir: dirs[1] })
+  await start(1, { dir: dirs[1], managers: 3 })
   t.equal(await last.kv.increment('orders'), 2)
 })
 
@@ -214,7 +218,7 @@ t.test('a replaced manager is left out of join strings, and can still return', a
   t.equal((await fresh.invite('worker')).split('@')[1], at[1])
   await start(0, { dir })
   await eventually('it is advertised again', async () => (await fresh.invite('worker')).endsWith(`${at[1]},${at[0]}`))
-  t.strictSame(await votersOf(fresh), ['m0', 'm1'])
+  t.strictSame(await votersOf(fresh), ['m1'])
 })
 
 t.test('a copied development directory never reports ready while the original runs', async (t) => {
@@ -230,12 +234,12 @@ t.test('three idle managers of five stop at once, and the other two keep the quo
   const up = (...ats: number[]) => Promise.all(ats.map((at) => start(at, { expect: 3, dir: freshDir(t) })))
   const [old, [stayer]] = [await up(0, 1, 2), await up(3, 4)]
   // Spy on the call by which a manager has the leader record that it is stopping.
-  const [{ record }, recorded] = [OwnVote.prototype, new Set<string>()]
-  t.capture(OwnVote.prototype, 'record', async function (this: OwnVote, id: string, isStopping: boolean) {
+  const [{ recordStopping: record }, recorded] = [VoteDesk.prototype, new Set<string>()]
+  t.capture(VoteDesk.prototype, 'recordStopping', async function (this: VoteDesk, id: string, isStopping: boolean) {
     await record.call(this, id, isStopping)
     recorded.add(id)
   })
   await Promise.all(old.map((peer) => peer.stop()))
   t.ok(recorded.size >= 2, 'they tell the new leader, after the old one has refused during its handover')
-  t.equal((await votersOf(stayer as Peer)).length, 3)
+  t.match((await votersOf(stayer as Peer)).join(), /^m[34]$/)
 })

@@ -19,7 +19,7 @@ t.test('nothing is lost when the old managers of a surge deploy leave together',
   const first = await startPeer(t, {})
   const join = await first.invite('manager')
   const others = await Promise.all(Array.from({ length: 5 }, () => startPeer(t, { join })))
-  await eventually('all vote', async () => first.status().quorum.voters === 6)
+  await eventually('five vote', async () => first.status().quorum.voters === 5)
   const check = await startTraffic(t, others[4]!, others.slice(2))
   await pass(100)
   await Promise.all([first, ...others.slice(0, 2)].map((peer) => peer.stop()))

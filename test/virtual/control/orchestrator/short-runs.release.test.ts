@@ -5,7 +5,6 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver } from '../../../../lib/index.js'
-import { levelOfSpec } from '../../../../lib/model/spec/spec-level.js'
 import { isPeriodic, runsOnce } from '../../../../lib/model/tasks/short-runs.js'
 import { eventually, pass, startPeer, type Teardown } from '../../support.js'
 
@@ -76,16 +75,11 @@ t.test('a server whose update exits with 0 is rolled back, unless the update set
   t.match(await deploy('work', monthly), { converged: true })
 })
 
-t.test(
-  'a service with a port or a route is never periodic or one-shot, and a delay over a day needs feature level 9',
-  async (t) => {
-    const spec = { name: 'a', task: { command: ['a'] }, restart: { delayMs: 86_400_000 } }
-    for (const more of [{ ports: ['80:80'] }, { routes: [{ host: 'a.test', port: 80 }] }])
-      t.same([isPeriodic({ ...spec, ...more }), runsOnce({ ...spec, ...more, restart: { when: 'none' } })], [false, false])
-    // `levelOfSpec` is the lowest feature level (the number of the feature set that all managers support) that can store the spec.
-    t.same([levelOfSpec(spec), levelOfSpec({ ...spec, restart: { delayMs: 86_400_001 } })], [1, 9])
-  },
-)
+t.test('a service with a port or a route is never periodic or one-shot', async (t) => {
+  const spec = { name: 'a', task: { command: ['a'] }, restart: { delayMs: 86_400_000 } }
+  for (const more of [{ ports: ['80:80'] }, { routes: [{ host: 'a.test', port: 80 }] }])
+    t.same([isPeriodic({ ...spec, ...more }), runsOnce({ ...spec, ...more, restart: { when: 'none' } })], [false, false])
+})
 
 t.test('an automatic rollback does not rerun a finished service, and a restart does', async (t) => {
   const { peer, runs, deploy } = await setUp(t, never)

@@ -10,18 +10,10 @@ import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { openWriteQueue } from '../../../../lib/base/storage/write-queue.js'
 import { runName } from '../../../../lib/features/backup/off-site/layout.js'
-import {
-  type Cluster,
-  listBackups,
-  makeFoundingToken,
-  type Peer,
-  restoreBackup,
-  restoreRun,
-  writeBackup,
-} from '../../../../lib/index.js'
+import { type Cluster, listBackups, restoreBackup, restoreRun, writeBackup } from '../../../../lib/index.js'
 import { bootstrapCluster, leaderOf, split, type TestNode } from '../../../cluster/test-nodes.js'
 import { network } from '../../network.js'
-import { clock, eventually, freePorts, freshDir, pass, startCluster, startPeer } from '../../support.js'
+import { clock, eventually, freshDir, pass, startCluster, startPeer } from '../../support.js'
 
 const passphrase = 'correct horse'
 const cron = '*/20 * * * * *'
@@ -167,23 +159,6 @@ t.test('a scheduled directory can be set again while a manager is away', async (
   await (await leaderOf({ managers })).stop()
   t.has(await client.backups.schedule({ ...spec, keep: { last: 9 } }), { keep: { last: 9 } })
   await nextBackup(client)
-})
-
-t.test('below feature level 6, backups and schedules are refused before anything is written', async (t) => {
-  // The feature level numbers the set of features that all managers support, and the label keeps it at 5. Use three managers,
-  // because one that bootstraps alone starts at the highest level, whatever its labels.
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  const options = {
-    join: `skein://${makeFoundingToken()}@${addresses.join(',')}`,
-    expect: 3,
-    labels: { 'skein.hold-level': '5' },
-  }
-  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
-  const { dir, spec } = targetIn(t)
-  const message = /an off-site backup: this needs every manager to understand level 6/
-  await t.rejects(peer.backups.run({ url: spec.url, passphrase }), message)
-  await t.rejects(peer.backups.schedule(spec), message)
-  t.same(readdirSync(dir, { recursive: true }), ['runs'])
 })
 
 t.test('the weekly verification finds corrupted data, and that backup no longer counts as good', async (t) => {

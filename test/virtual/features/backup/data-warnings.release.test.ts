@@ -10,19 +10,10 @@ import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import { pause } from '../../../../lib/base/pause.js'
 import { createQueue } from '../../../../lib/features/queues/index.js'
-import {
-  type Cluster,
-  inlineDriver,
-  makeFoundingToken,
-  type Peer,
-  restoreBackup,
-  restoreRun,
-  writeBackup,
-} from '../../../../lib/index.js'
-import { holdLabel } from '../../../../lib/model/level.js'
+import { type Cluster, inlineDriver, type Peer, restoreBackup, restoreRun, writeBackup } from '../../../../lib/index.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 import { FileHost } from '../../file-hosts.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from '../../support.js'
+import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer } from '../../support.js'
 import '../../../../lib/features/backup/backup-file.js'
 import '../../../../lib/features/backup/off-site/calls.js'
 
@@ -139,17 +130,6 @@ t.test('a new schedule says once that its retention covers earlier backups', asy
   t.notMatch((await skein(`backups schedule ${url}`)).err, /retention/)
 })
 
-t.test('pinning a backup is refused below feature level 8', async (t) => {
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  // The feature level numbers the set of features that all managers support. The label keeps it at 7.
-  const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
-  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen })))) as [Peer]
-  await eventually('level 7', async () => (await peer.clusterStatus()).level === 7)
-  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /a pinned backup.*level 8/ }
-  await t.rejects(peer.backups.run({ url: pathToFileURL(freshDir(t)).href, passphrase }, { pin: true }), rejection)
-  await t.rejects(peer.backups.pin('any'), rejection)
-})
-
 t.test('a backup file names the volumes that it lacks, unless scheduled backups hold them', async (t) => {
   const { peer, skein, logged } = await startShop(t)
   t.match(await skein('backup a.backup'), { code: 0, err: /^warning: .* lacks shop_db; skein backup --to URL/ })
@@ -189,7 +169,7 @@ t.test('removing a volume that no service has tied to a node names its nodes, if
   t.match(await skein('volume rm here'), { code: 0, err: /^$/ })
 })
 
-t.test('a restore names the completed jobs and the access keys, and can keep those jobs completed', async (t) => {
+t.test('a restore names the completed jobs and the access keys, and can run those jobs again', async (t) => {
   let runs = 0
   const drivers = () => [inlineDriver({ functions: { seed: async () => void runs++ } })]
   const [old, file] = [await startPeer(t, { drivers: drivers() }), join(freshDir(t), 'a.backup')]
@@ -206,15 +186,12 @@ t.test('a restore names the completed jobs and the access keys, and can keep tho
   await old.access.create({ name: 'ci', role: 'viewer' })
   await pass(1_000)
   const again = await restore()
-  t.match(again.warnings, [
-    /completed jobs run again.*: seed; .*--skip-completed-jobs/,
-    /access keys work again.*: ci; .*access revoke/,
-  ])
+  t.match(again.warnings, [/finished work runs again.*: seed$/, /access keys work again.*: ci; .*access revoke/])
   await startPeer(t, { dir: again.dir, drivers: drivers() })
   await eventually('it runs again', async () => runs === 2)
 
   const retained = await restore(true)
-  t.match(retained.warnings, [/access keys/])
+  t.match(retained.warnings, [/do not run again: seed; .*--no-skip-completed-jobs/, /access keys/])
   const peer = await startPeer(t, { dir: retained.dir, drivers: drivers() })
   const dependsOn = [{ service: 'seed', condition: 'service_completed_successfully' } as const]
   await pass(10_000)
@@ -228,40 +205,11 @@ t.test('a restore names the completed jobs and the access keys, and can keep tho
   const messages: string[] = []
   await restoreRun({ ...source, onWarning: (text) => messages.push(text) })
   t.match(messages, [/: seed;/, /: ci;/])
-  await t.rejects(restoreRun({ ...source, skipCompletedJobs: true }), { message: /restored without --skip-completed-jobs/ })
-  t.match((await restoreRun({ ...source, dir: freshDir(t), skipCompletedJobs: true }))?.warnings, [/: ci;/])
-})
-
-t.test('a restore names a one-shot service that others await', async (t) => {
-  const [old, file] = [await startPeer(t, {}), join(freshDir(t), 'a.backup')]
-  const [task, restart] = [{ driver: 'process', command: ['sleep'] }, { when: 'none' } as const]
-  await old.services.create({ name: 'seed', task, restart })
-  await old.services.create({
-    name: 'web',
-    task,
-    restart,
-    dependsOn: [{ service: 'seed', condition: 'service_completed_successfully' }],
-  })
-  await writeBackup(file, old.backup({ passphrase }))
-  t.match((await restoreBackup(file, { dir: freshDir(t), passphrase })).warnings, [/one-shot services run again: seed; /])
-})
-
-t.test('a restore names a seed that is not a job, and can leave it stopped', async (t) => {
-  let runs = 0
-  const drivers = () => [inlineDriver({ functions: { seed: async () => void runs++ } })]
-  const [old, file] = [await startPeer(t, { drivers: drivers() }), join(freshDir(t), 'a.backup')]
-  await old.services.create({ name: 'seed', task: { driver: 'inline', command: ['seed'] }, restart: { when: 'none' } })
-  await eventually('it has run', async () => runs === 1)
-  await writeBackup(file, old.backup({ passphrase }))
-  t.match((await restoreBackup(file, { dir: freshDir(t), passphrase })).warnings, [/run again.*: seed; --skip-completed-jobs/])
-
-  const { dir, warnings } = await restoreBackup(file, { dir: freshDir(t), passphrase, skipCompletedJobs: true })
-  t.match(warnings, [/stay stopped: seed; .*service start/])
-  const peer = await startPeer(t, { dir, drivers: drivers() })
-  await pass(10_000)
-  t.equal(runs, 1)
-  await peer.services.start('seed')
-  await eventually('it can be started', async () => runs === 2)
+  await t.rejects(restoreRun({ ...source, skipCompletedJobs: false }), { message: /restored without --no-skip-completed-jobs/ })
+  t.match((await restoreRun({ ...source, dir: freshDir(t), skipCompletedJobs: false }))?.warnings, [
+    /runs again.*: seed/,
+    /: ci;/,
+  ])
 })
 
 t.test('a test restore counts the waiting queue jobs before a service starts', async (t) => {
@@ -312,7 +260,7 @@ t.test("a backup through a namespace's handle says that it holds all namespaces"
 t.test('a restored cluster remembers expect, so that a replaced manager loses its vote', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   // `expect` is the number of managers that bootstrap the cluster, and so the number of voters to keep.
-  const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3 }
+  const founding = { join: `skein://${newToken()}@${addresses.join()}`, expect: 3 }
   const old = await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen, dir: freshDir(t) })))
   const file = join(freshDir(t), 'a.backup')
   await writeBackup(file, (old[0] as Peer).backup({ passphrase }))
@@ -362,7 +310,7 @@ for (const end of ['cancelled', 'timed out', 'failed', 'completed'])
     await pass(10_000)
     await writeBackup(file, old.backup({ passphrase }))
     runs.length = 0
-    const { dir } = await restoreBackup(file, { dir: freshDir(t), passphrase })
+    const { dir } = await restoreBackup(file, { dir: freshDir(t), passphrase, skipCompletedJobs: false })
     await startPeer(t, { dir, drivers: drivers() })
     await eventually('the app runs', async () => runs.includes('app'))
     t.strictSame(runs, end === 'completed' ? ['migrate', 'app'] : ['app'])

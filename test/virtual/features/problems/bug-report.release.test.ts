@@ -52,6 +52,6 @@ t.test('a bug report needs the cluster admin role but no quorum, and lists what 
   })
   t.match(
     peersOf(report)[0]?.log.find(({ level }) => level === 'error'),
-    { phrase: 'this manager has no leader', fields: { missing: 'm1, m2' } },
+    { phrase: 'the quorum is lost', fields: { missing: 'm1, m2' } },
   )
 })

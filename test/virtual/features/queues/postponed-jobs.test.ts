@@ -1,9 +1,7 @@
 /** Tests that a handler can put its job off with `RetryLaterError`. `pass(ms)` advances virtual time. */
 import t from 'tap'
 import { createQueue, RetryLaterError } from '../../../../lib/features/queues/index.js'
-import { makeFoundingToken, type Peer } from '../../../../lib/index.js'
-import { holdLabel } from '../../../../lib/model/level.js'
-import { clock, eventually, freePorts, pass, startPeer } from '../../support.js'
+import { clock, pass, startPeer } from '../../support.js'
 
 t.test('a job is put off for the given time, uses no attempt, and keeps its place in its group', async (t) => {
   const queue = createQueue<string, string>(await startPeer(t, {}), 'calls')
@@ -33,14 +31,4 @@ t.test('a wrong delay is refused by name', async (t) => {
   for (const options of [undefined, 30_000, { delayMs: Number.NaN }, { delayMs: '30' }, { delay: 1 }])
     t.throws(() => new RetryLaterError(options as never), { code: 'ERR_SKEIN_INVALID_OPTION', message: /delayMs/ })
   t.equal(new RetryLaterError({ delayMs: -5 }).delayMs, 0, 'a time in the past means now')
-})
-
-t.test('below feature level 10, the attempt fails and names the level', async (t) => {
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '9' } }
-  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
-  await eventually('the level is 9', async () => (await peer.clusterStatus()).level === 9)
-  const queue = createQueue(peer, 'calls')
-  queue.work(() => Promise.reject(new RetryLaterError({ delayMs: 1_000 })))
-  await t.rejects((await queue.add(null, { attemptsMax: 1 })).result(), /needs feature level 10/)
 })

@@ -5,11 +5,10 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
-import { inlineDriver, makeFoundingToken, type Peer, type RuntimeDriver } from '../../../../lib/index.js'
-import { holdLabel } from '../../../../lib/model/level.js'
+import { inlineDriver, type RuntimeDriver } from '../../../../lib/index.js'
 import { modeLabels, stackModes } from '../../../../lib/model/stacks/stack-mode.js'
 import type { EngineStore, EngineStoreHost } from '../../../../lib/runtime/drivers/engine-store.js'
-import { eventually, freePorts, pass, startCluster, startPeer, type Teardown } from '../../support.js'
+import { eventually, pass, startCluster, startPeer, type Teardown } from '../../support.js'
 
 const image = `registry.test/app@sha256:${'0'.repeat(64)}`
 const compose = { mode: 'compose' } as const
@@ -114,17 +113,6 @@ t.test("a plan follows the engines' volumes and networks, and a namespace needs 
     read: async (path) => Buffer.from(path.endsWith('.yaml') ? text : ''),
   })
   await t.rejects(stacks.plan({ loaded }, compose), { message: /host-paths/ })
-})
-
-t.test('below feature level 7, Compose mode is refused, and a plan still lists the differences', async (t) => {
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  // The feature level numbers the set of features that all managers support. The label keeps it at 6.
-  const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '6' } }
-  const [client] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
-  await eventually('the level is 6', async () => (await client.clusterStatus()).level === 6)
-  const files = filesOf({ web: { image } })
-  await t.rejects(client.stacks.deploy(files, compose), { message: /Compose mode needs/, detail: { reason: 'upgrade-required' } })
-  t.match(await client.stacks.plan(files), { mode: 'swarm', differences: [{ topic: 'restart' }] })
 })
 
 for (const mode of stackModes)

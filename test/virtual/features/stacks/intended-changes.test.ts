@@ -120,6 +120,20 @@ t.test('a deploy without a build keeps the image to which a service was rolled b
   t.match((await peer.services.get('shop_web')).spec.task, { image: digestOf(1), env: { PASSWORD: 'new' } })
 })
 
+t.test('a stale deploy or rollback prints the new plan', async (t) => {
+  const { write, cli } = await setUp(t)
+  const deploy = (setting: string) => {
+    write({ web: { ...app, environment: [`${setting}=1`] } })
+    return cli('deploy --yes')
+  }
+  for (const setting of ['ONE', 'TWO']) await deploy(setting)
+  const version = /--if-version (\d+)/.exec(await cli('stack rollback shop --plan'))?.[1]
+  await deploy('THREE')
+  t.match(await cli(`stack rollback shop --if-version ${version}`, 1), /would return to release 2\n.*task\.env\.TWO/s)
+  write({ web: { ...app, environment: ['FOUR=1'] } })
+  t.match(await cli(`deploy --yes --if-version ${version}`, 1), /only from this state, add --if-version \d+/)
+})
+
 t.test('a plan warns that a build may restart a service with data', async (t) => {
   const { state, write, cli } = await setUp(t)
   const db = { ...app, image: 'registry.test/db:1', build: '.', volumes: ['data:/data'] }

@@ -72,7 +72,8 @@ for (const [kind, settings] of kinds) {
       await deploy(1, settings)
       void resultCodeOf(deploy(2, settings, { wait }))
       await pass(1_000)
-      t.match(await peer.stacks.rollback('shop'), { converged: false, warnings: [{ why: /shop_migrate has not run again yet/ }] })
+      const warnings = [{ why: /shop_migrate does not run again/ }, { why: /shop_migrate has started is left to finish/ }]
+      t.match(await peer.stacks.rollback('shop'), { converged: true, warnings })
       t.strictSame([log, [...serving], (await peer.services.get('shop_web')).spec.task.command], [['1 done'], [1], ['serve1']])
     }
   })

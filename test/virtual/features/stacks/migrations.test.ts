@@ -10,38 +10,29 @@ import { leaderOf } from '../../../cluster/test-nodes.js'
 import { job, releaseOutcomesOf, resultCodeOf, Shop, shopOf, startShop } from '../../migrating-shop.js'
 import { connect, pass, startCluster } from '../../support.js'
 
-t.test('a rollback reports that rerunning the old migration failed, and still restores the services', async (t) => {
+t.test('a job that opts in runs again in a rollback, which fails with it and keeps its target', async (t) => {
   const { peer, deploy, serving } = await startShop(t)
   // `job` holds the `deploy:` settings that make the migration a job which is never retried.
-  for (const version of [1, 2]) await deploy(version, job)
+  for (const version of [1, 2]) await deploy(version, { ...job, 'x-skein-skip-on-rollback': false })
   await t.rejects(peer.stacks.rollback('shop'), { message: /unknown migration/ })
-  t.strictSame([...serving], [1])
+  t.strictSame([[...serving], (await peer.stacks.planRollback('shop')).rollbackTo], [[2], 1])
   await deploy(3, job)
   t.strictSame(await releaseOutcomesOf(peer), ['succeeded', 'succeeded', 'failed', 'succeeded'])
   await t.rejects(peer.stacks.follow('shop', { release: 3 }), { code: 'ERR_SKEIN_TASKS_EXHAUSTED', message: /shop_migrate/ })
-  t.equal((await peer.stacks.planRollback('shop')).rollbackTo, 3, 'the next rollback does not return to the bad release')
-  await t.rejects(deploy(2, job), { message: /unknown migration/ })
-  t.strictSame([...serving], [3], 'in a deploy, a failed migration still holds the services back')
+  t.equal((await peer.stacks.planRollback('shop')).rollbackTo, 1, 'the next rollback does not return to the bad release')
 })
 
-t.test('a migration that is retried without limit delays a rollback only until its deadline', async (t) => {
-  const { peer, deploy, serving } = await startShop(t)
-  for (const version of [1, 2]) await deploy(version, { ...job, restart_policy: { max_attempts: 0 } })
-  await peer.stacks.rollback('shop', { wait: false })
-  await pass(75_000)
-  t.strictSame([...serving], [1])
-})
-
-t.test('a rollback skips a job that opts out, but lets its running migration finish', async (t) => {
+t.test('a rollback skips a finished job, and lets a running migration finish', async (t) => {
   for (const wait of [true, false]) {
     const { peer, deploy, log, serving } = await startShop(t, 10_000)
     await deploy(1, job)
-    await deploy(2, { ...job, 'x-skein-skip-on-rollback': true }, { wait })
+    await deploy(2, job, { wait })
     await pass(1_000)
     t.match(await peer.stacks.rollback('shop'), { converged: true })
+    await pass(10_000)
     t.strictSame([log, [...serving]], [['1 done', '2 done'], [1]])
-    await deploy(3, job)
-    t.equal(log.at(-1), '3 done')
+    await deploy(2, job)
+    t.strictSame(log.slice(2), ['2 done'], 'a deploy runs it again, because the database may have been restored')
   }
 })
 

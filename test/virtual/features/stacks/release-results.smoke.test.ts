@@ -30,10 +30,10 @@ t.test("a caller's timeout does not fail the release", async (t) => {
   await eventually('the release succeeds', async () => (await releaseOutcomesOf(peer)).join() === 'succeeded')
 })
 
-t.test('a restored cron job runs although the rerun of its migration fails', async (t) => {
+t.test('a restored cron job runs without a rerun of its migration', async (t) => {
   const { peer, deploy, reports } = await startShop(t)
   for (const version of [1, 2]) await deploy(version)
-  await t.rejects(peer.stacks.rollback('shop'))
+  await peer.stacks.rollback('shop')
   reports.length = 0
   await pass(25_000)
   t.equal(reports[0], 1)

@@ -8,12 +8,13 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { minimumLevel, releaseLevel } from '../../../../lib/base/version.js'
 import { releaseRow } from '../../../../lib/features/web/dashboard/detail-rows.js'
-import { makeFoundingToken, type Peer } from '../../../../lib/index.js'
+import type { Peer } from '../../../../lib/index.js'
 import { holdLabel } from '../../../../lib/model/level.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 import { depends_on, inline, job, releaseOutcomesOf, resultCodeOf, Shop, shopOf, startShop } from '../../migrating-shop.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from '../../support.js'
+import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer } from '../../support.js'
 
 const migrationMs = 10_000
 const old = { old: inline('serve1') }
@@ -180,17 +181,6 @@ t.test('a release with the untried version of a stopped service is not a target 
   t.match(await peer.stacks.planRollback('shop'), { rollbackTo: 1 })
 })
 
-t.test('a rollback and its plan warn that a removed service which runs once will run again', async (t) => {
-  const { peer, deploy } = await startShop(t)
-  await deploy(1, job, {}, { seed: inline('report1', { deploy: { restart_policy: { condition: 'none' } } }) })
-  await deploy(1, job, { prune: true })
-  const warnings: string[] = []
-  const o = { onWarning: (text: string) => void warnings.push(text) }
-  await peer.stacks.planRollback('shop', o)
-  await peer.stacks.rollback('shop', o)
-  t.equal(warnings.filter((text) => /^shop_seed runs again.*to skip it/.test(text)).length, 2)
-})
-
 t.test('a stop says that it interrupts the pre-deploy task of an earlier version', async (t) => {
   const { peer, deploy, log } = await startShop(t, 600_000)
   for (const version of [1, 2, 3]) {
@@ -232,20 +222,23 @@ t.test('the command line takes a message, and the history and the dashboard show
   t.match((await peer.stacks.history('shop')).items.map(releaseRow), [{ note: /^4f2a9c1/ }])
 })
 
-t.test('level 9 refuses a message, and a release that began there finishes at the next level', async (t) => {
+t.test('a release that began at the minimum level finishes at the next level', async (t) => {
   const shop = new Shop(60_000)
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '9' } }
+  const options = {
+    join: `skein://${newToken()}@${addresses.join()}`,
+    expect: 3,
+    labels: { [holdLabel]: `${minimumLevel}` },
+  }
   const peers = await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen, drivers: [shop.driver()] })))
   const [peer] = peers as [Peer]
   const reaches = (level: number) => eventually(`level ${level}`, async () => (await peer.clusterStatus()).level === level)
-  await reaches(9)
-  await t.rejects(peer.stacks.deploy(shopOf(1), { message: 'first' }), /message of a release needs feature level 10/)
+  await reaches(minimumLevel)
   await peer.stacks.deploy(shopOf(1, job, old))
   const second = peer.stacks.deploy(shopOf(2), { prune: true })
   await pass(2_000)
   await peer.level.release()
-  await reaches(10)
+  await reaches(releaseLevel)
   t.strictSame(shop.log, ['1 done'], 'the migration still runs')
   t.match(await second, { converged: true, removed: ['shop_old'] })
   shop.broken.add(3)

@@ -7,13 +7,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { networkRoutes } from '../../../../lib/frontends/docker-api/networks.js'
-import { inlineDriver, makeFoundingToken, type Peer } from '../../../../lib/index.js'
-import { holdLabel } from '../../../../lib/model/level.js'
+import { inlineDriver } from '../../../../lib/index.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import type { EngineStore } from '../../../../lib/runtime/drivers/engine-store.js'
 import { missingNetTool } from '../../../../lib/runtime/drivers/net-tools.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
-import { clock, connect, eventually, freePorts, freshDir, startPeer } from '../../support.js'
+import { clock, connect, eventually, freshDir, startPeer } from '../../support.js'
 
 const app = { image: `registry.test/app@sha256:${'0'.repeat(64)}`, deploy: { replicas: 0 } }
 const dnsrr = { deploy: { replicas: 0, endpoint_mode: 'dnsrr' } }
@@ -135,18 +134,6 @@ t.test('plans and first deploys suggest --routed on several nodes', async (t) =>
   await startPeer(t, { join: await peer.invite('worker') })
   t.notMatch((await skein('stack plan')).output, 'routed')
   t.strictSame([await suggests('deploy -y'), await suggests('deploy -y'), await suggests('stack plan')], [true, false, true])
-})
-
-t.test('below feature level 9, routed networks are refused, and other files still deploy', async (t) => {
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  // The feature level numbers the set of features that all managers support. The label keeps it at 8.
-  const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '8' } }
-  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
-  await eventually('the level is 8', async () => (await peer.clusterStatus()).level === 8)
-  await t.rejects(peer.stacks.deploy(shop(), { routed: true }), /--routed .*needs feature level 9/)
-  await t.rejects(peer.stacks.plan(shop({ back: routed })), /x-skein-routed needs feature level 9/)
-  await peer.stacks.deploy(shop())
-  t.match(await peer.stacks.deploy(shop(undefined, dnsrr)), { unchanged: ['shop_app'] })
 })
 
 t.test('a plan warns that a rename stops members together', async (t) => {

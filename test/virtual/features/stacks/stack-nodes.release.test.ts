@@ -11,11 +11,10 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
-import { type Cluster, listBackups, makeFoundingToken, type Peer, restoreRun, verifyBackup } from '../../../../lib/index.js'
-import { holdLabel } from '../../../../lib/model/level.js'
+import { type Cluster, listBackups, restoreRun, verifyBackup } from '../../../../lib/index.js'
 import { fakeDeps, run as runCommand } from '../../../unit/frontends/cli/fake-deps.js'
 import { FileHost } from '../../file-hosts.js'
-import { clock, connect, eventually, freePorts, freshDir, pass, startCluster, startPeer } from '../../support.js'
+import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from '../../support.js'
 
 t.setTimeout(240_000)
 
@@ -339,32 +338,6 @@ for (const rehearse of [false, true])
     await runsOn(peer, 'new', 5)
     t.strictSame([contentsOf(fresh), fresh.read(`${site}/app.js`), fresh.read(`${site}/var/db/rows`)], [data, 'code', 'row'])
   })
-
-t.test('a backup below level 8 names the project files, and its stack follows a rebuild', async (t) => {
-  const [h1, fresh, dir, home] = [new FileHost(t), new FileHost(t), freshDir(t), freshDir(t)]
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
-  // The feature level numbers the set of features that all managers support. The label keeps it at 7.
-  const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
-  const own = { name: 'h1', dir: freshDir(t), drivers: [h1.driver()] }
-  const founders = addresses.map((listen, at) => startPeer(t, { ...founding, listen, ...(at === 0 && own) }))
-  const [old] = (await Promise.all(founders)) as [Peer]
-  await eventually('level 7', async () => (await old.clusterStatus()).level === 7)
-  h1.isCaller = true
-  h1.write(`${dir}/web.conf`, 'listen')
-  const members = { db: { ...base, volumes: ['db:/db'] }, web: { ...base, volumes: ['./web.conf:/web.conf:ro'] } }
-  await old.stacks.deploy(projectIn(dir, members))
-  h1.write('shop_db/rows', 'order')
-  await t.rejects(old.stacks.move('shop', 'h1'), rejected(/feature level 8/))
-  const target = { url: pathToFileURL(freshDir(t)).href, passphrase: 'correct horse' }
-  t.match((await old.backups.run(target)).leftOut, [{ service: 'shop_web', mount: '/web.conf', cure: /level 8/ }])
-  await restoreRun({ ...target, dir: home, name: 'new' })
-  const peer = await startPeer(t, { dir: home, drivers: [fresh.driver()] })
-  await peer.rebuild.restoreVolumes(target)
-  await runsOn(peer, 'new', 1)
-  t.match([fresh.read('shop_db/rows'), await reasonOf(peer, 'shop_web')], ['order', /waits for its project files/])
-  fresh.write(`${dir}/web.conf`, 'listen')
-  await runsOn(peer, 'new', 2)
-})
 
 t.test('a project file that cannot be saved fails no backup, and its last backup stays until it is skipped', async (t) => {
   const { client, h1, dir, target } = await setUp(t, { web: services.web })

@@ -199,7 +199,7 @@ t.test('a confirmed deploy is refused after an earlier deploy has written, but o
   t.equal(await tagOf(peer), 'v2')
 })
 
-t.test('an external secret follows the stack that owns it, and a rollback restores the exact generation', async (t) => {
+t.test('an external secret follows the stack that owns it, also in a rollback', async (t) => {
   const { stacks, services, secrets } = await startPeer(t, { drivers: driversCounting() })
   const user = web(1, 'secrets: [key]')
   const blog = { name: 'blog', text: `services: {web: ${user}}\nsecrets: {key: {external: true, name: shop_key}}` }
@@ -214,10 +214,11 @@ t.test('an external secret follows the stack that owns it, and a rollback restor
   await stacks.deploy(stackOf({ web: user }, 'two'), { onProgress: (event) => void events.push(event) })
   t.match(JSON.stringify(events), /shop_key has been replaced, but these services keep it: blog_web; .* to shop_key-2/)
   t.same(await usedAfter(stacks.deploy(blog)), second)
-  t.same(await usedAfter(stacks.rollback('blog')), first)
+  t.same(await usedAfter(stacks.rollback('blog')), second)
+  await t.rejects(services.rollback('blog_web'), { code: 'ERR_SKEIN_PRECONDITION' }, 'its versions differ in nothing else')
   await stacks.rollback('shop')
   t.same(await usedAfter(stacks.deploy(blog)), first, 'the owner has gone back too')
-  await stacks.rollback('shop')
+  await stacks.rollback('shop', { to: 2 })
   await stacks.remove('blog')
   await secrets.remove('shop_key')
   t.same(await usedAfter(stacks.deploy(blog)), second, 'the first generation need not exist')

@@ -1,10 +1,9 @@
 /**
  * The manager's handler for the `logs` stream. It resolves the service or task to a scope (the tasks whose lines are wanted), and
- * fetches the lines from the nodes. From feature level 5, nodes also retain the logs of tasks that the cluster no longer lists.
+ * fetches the lines from the nodes. Nodes also retain the logs of tasks that the cluster no longer lists.
  */
 
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
 import { preDeployNameOf } from '../../../../model/spec/one-off.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
@@ -26,15 +25,6 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
   const { kept: _, ...request } = query
   const { signal } = context
   const { store, clock, agentLogs: open } = deps
-  const isRetained = supports(store.view().cluster, 'retainedLogs')
-  if (request.head !== undefined && !supports(store.view().cluster, 'logHead')) {
-    const message = `reading logs forward (head) needs feature level ${levelFor('logHead')}; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
-  }
-  if (!isRetained && (request.access || isSearch(request))) {
-    const message = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level ${levelFor('retainedLogs')}; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
-  }
   rejectConflicts(request)
   if (request.access) {
     const { id } = findService(namespaceView(store.view(), context), request.service ?? '')
@@ -44,10 +34,9 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
   try {
     scope = scopeOf(deps, request, context)
   } catch (error) {
-    const gone =
-      isRetained && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
-        ? (preDeployScopeOf(deps, request, context) ?? goneScopeOf(deps, request.task, context))
-        : undefined
+    const gone = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
+      ? (preDeployScopeOf(deps, request, context) ?? goneScopeOf(deps, request.task, context))
+      : undefined
     if (gone === undefined) throw error
     // If no node has a line, the task is reported as not found, unless a filter can explain the empty result.
     let isKnown = isSearch(request) || request.service !== undefined
@@ -58,7 +47,7 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
     if (isKnown) return
     throw error
   }
-  if (isRetained && !request.untilJobEnds) return yield* retainedLogs(deps, scope, request, signal)
+  if (!request.untilJobEnds) return yield* retainedLogs(deps, scope, request, signal)
   const isComplete = (): boolean => {
     const job = namespaceView(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'

@@ -6,7 +6,7 @@
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../../../../base/async/abort.js'
 import { anySignal } from '../../../../base/async/any-signal.js'
-import { isSkeinError, messageOf } from '../../../../base/errors.js'
+import { messageOf } from '../../../../base/errors.js'
 import { setImmediate } from '../../../../base/timers.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import { invalidOption } from '../../../../model/options.js'
@@ -50,8 +50,6 @@ interface NodeLogResponse {
   /** Why the node stopped early: its response reached the size limit (`full`), or its time ran out (`late`). */
   readonly cut?: NodeLine['mark']
   readonly failure?: string
-  /** The node runs a release that cannot serve this request. */
-  readonly isOlder?: boolean
 }
 
 /**
@@ -91,12 +89,9 @@ export async function* retainedLogs(
   if (stopped.aborted) return
   const byNode = new Map<string | undefined, NodeLogResponse>(responses.map((response) => [response.node.id, response]))
   if (!searches && !request.follow) {
-    // A node of an earlier release has only the lines of listed tasks.
-    const onOlder = () => tasks.filter(({ node }) => byNode.get(node)?.isOlder)
-    for await (const line of mergeLogs({ store, clock, tasks: onOlder, open }, request, signal)) lines.push(line)
     for (const task of tasks) {
-      const { node, failure, isOlder } = byNode.get(task.node) ?? {}
-      if (node && failure !== undefined && !isOlder) lines.push(unavailableLine(taskId(task), node.name, failure))
+      const { node, failure } = byNode.get(task.node) ?? {}
+      if (node && failure !== undefined) lines.push(unavailableLine(taskId(task), node.name, failure))
     }
   }
   // The responses have the earlier lines of these tasks. Tasks that come later are followed from their start.
@@ -115,8 +110,7 @@ export async function* retainedLogs(
     if (!searches && failure !== undefined && beganMs === undefined) return request
     return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? requestedMs) }
   }
-  const followed = () => scope.tasks().filter(({ node }) => !(searches && byNode.get(node)?.isOlder))
-  yield* mergeLogs({ store, clock, tasks: followed, requestFor, open }, request, signal)
+  yield* mergeLogs({ store, clock, tasks: scope.tasks, requestFor, open }, request, signal)
 }
 
 const byTime = (a: LogLine, b: LogLine): number => a.at.getTime() - b.at.getTime()
@@ -181,13 +175,12 @@ function deletedNotice(responses: readonly NodeLogResponse[], fromMs: number): L
 }
 
 function* nodeNotices(responses: readonly NodeLogResponse[], extent: 'name-nodes' | 'cuts-only'): Generator<LogLine> {
-  for (const { node, failure, isOlder, cut } of responses) {
+  for (const { node, failure, cut } of responses) {
     const { name } = node
     if (cut === 'late')
       yield noticeLine('cut', name, `${name} ran out of time before it had read all lines; narrow --since and --until`)
     if (failure === undefined || extent === 'cuts-only') continue
-    const text = isOlder ? 'runs an earlier release, which cannot search; upgrade it' : `did not respond: ${failure}`
-    yield noticeLine('unanswered', name, `${name} ${text}`)
+    yield noticeLine('unanswered', name, `${name} did not respond: ${failure}`)
   }
 }
 
@@ -227,9 +220,7 @@ async function queryNode(
   } catch (error) {
     if (stop.signal.aborted)
       return { node, beganMs, failure: `it took over ${(beganMs === undefined ? firstMs : totalMs) / 1000} s` }
-    // An earlier release refuses the request's new field, or takes the service's id for that of a task.
-    const isOlder = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
-    return { node, beganMs, failure: messageOf(error), isOlder }
+    return { node, beganMs, failure: messageOf(error) }
   } finally {
     cancel()
     signal.removeEventListener('abort', abort)

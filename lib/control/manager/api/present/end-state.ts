@@ -4,7 +4,6 @@
  * each quota that services need, and `more` is what one object adds to a quota, or frees if negative.
  */
 
-import { supports } from '../../../../model/capabilities.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { sealingBytesMax } from '../../../../model/data/secret.js'
 import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
@@ -117,8 +116,8 @@ export function forecastOf(
   const tenant = view.namespace(namespaceOf(of))
   if (tenant === undefined) return {}
   const ends = new Map(removed.map((name) => [name, noDemand]))
-  // From level 7 the record also lists each service, and about one step for each change.
-  const listed = supports(view.cluster, 'submittedReleases') ? 2 * (services.length + removed.length) + 1 : 0
+  // The record also lists each service, and about one step for each change.
+  const listed = 2 * (services.length + removed.length) + 1
   let comingBytes = (removed.length + listed) * entryBytes
   for (const inputSpec of services) {
     const { spec, resolved } = resolveServiceSpec(inputSpec)

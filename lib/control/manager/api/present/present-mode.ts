@@ -3,7 +3,6 @@
  * a service's tasks while it waits for something else, such as a dependency or a pre-deploy task.
  */
 
-import { supports } from '../../../../model/capabilities.js'
 import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
 import { cancellationOf, type RunRecord } from '../../../../model/tasks/job-run.js'
 import { taskId } from '../../../../model/tasks/task.js'
@@ -55,10 +54,9 @@ function presentStoppedRun(view: StoreView, service: ServiceRecord): Pick<Servic
   return job ? { job: job.state === 'running' || cancellationOf(service) ? { ...job, state: 'stopped' } : job } : {}
 }
 
-/** Below level 5 skipped times are not recorded, so the next time is not known either. */
 function presentHistory(view: StoreView, service: ServiceRecord): Partial<JobStatus> {
   const { runs, succeededAtMs, skipped } = service
-  const nextMs = !supports(view.cluster, 'jobRuns') || service.stopped ? undefined : upcomingMs(view, service)
+  const nextMs = service.stopped ? undefined : upcomingMs(view, service)
   return {
     ...(runs && { runs: runs.map(presentPastRun).reverse() }),
     ...(succeededAtMs !== undefined && { lastSuccessAt: new Date(succeededAtMs) }),

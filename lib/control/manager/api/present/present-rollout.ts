@@ -5,7 +5,7 @@ import { describeServiceReason } from '../../../../model/reasons/service.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../../model/spec/service.js'
 import { openCanaryOf, periodOf, promotionAtMs } from '../../../../model/tasks/canary.js'
 import { hasEnded, isUnderWay, lastGood, type Rollout as RolloutRecord } from '../../../../model/tasks/rollout.js'
-import { skippedRunText } from '../../../../model/tasks/short-runs.js'
+import { isSkipped, skippedRunText } from '../../../../model/tasks/short-runs.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
@@ -32,7 +32,7 @@ export function presentRollout(
   const latest = isFrozen ? 'waits until the service is started' : isUntried ? describeServiceReason(cause) : record.reason
   const promotionReason = record.canary?.stage === 'promoted' ? record.canary.reason : undefined
   const history = [rollback?.failure ?? promotionReason ?? '', latest].filter((text) => text !== '').join('; then ')
-  const isRunSkipped = skipsRestoredRun(view, service)
+  const isRunSkipped = isSkipped(service) || skipsRestoredRun(view, service)
   const advice = isRunSkipped && hasEnded(record) ? skippedRunText(service.spec.name) : ''
   const reason = [history, advice].filter((text) => text !== '').join('; ')
   // Warn of route access rules that the rollback removed or changed, until the service is written again.

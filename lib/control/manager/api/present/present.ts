@@ -16,6 +16,7 @@ import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import { isProven } from '../../../../model/tasks/rollout.js'
+import { heldWorkText, isSkipped } from '../../../../model/tasks/short-runs.js'
 import { isTerminal, type Task as TaskRecord, taskId, taskStateRank } from '../../../../model/tasks/task.js'
 import { taskStatus, taskText } from '../../../../model/tasks/task-status.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
@@ -35,6 +36,7 @@ import {
   blockedUpdateReason,
   cancelledPreDeployOf,
   delayText,
+  desiredOf,
   isAway,
   isNodeAway,
   isSuspended,
@@ -96,15 +98,24 @@ export function presentService(view: StoreView, service: ServiceRecord, isSilent
     ...(stop && { stopped: { by: stop.by, at: new Date(stop.atMs), ...(isProven(service) && { hasWorked: true }) } }),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     ...(cancelled && { cancelled: true, why: cancelled.why ?? '' }),
+    ...(stop?.heldFor && { why: heldWorkText(stop.heldFor) }),
+    ...(isSkipped(service) && { isRunSkipped: true }),
     ...(networkProblem && { networkProblem, why: networkProblem }),
     running,
   }
 }
 
 /** Counts the replicas whose task has exited with 0 and is not restarted. */
-function presentCompleted(view: StoreView, { id, spec: { mode, restart } }: ServiceRecord): Pick<Service, 'completed'> {
+function presentCompleted(view: StoreView, service: ServiceRecord): Pick<Service, 'completed'> {
+  const {
+    id,
+    spec: { mode, restart },
+  } = service
   if (mode?.job !== undefined || (restart?.when ?? 'any') === 'any') return {}
-  const completed = [...view.taskCounts(id).eventful].filter((slot) => slotEnd(view, id, slot)?.kind === 'finished').length
+  const spec = isSkipped(service) ? view.spec(id, service.specVersion) : undefined
+  const completed = spec
+    ? desiredOf(view, spec)
+    : [...view.taskCounts(id).eventful].filter((slot) => slotEnd(view, id, slot)?.kind === 'finished').length
   return completed === 0 ? {} : { completed }
 }
 
@@ -158,7 +169,7 @@ export function presentTask(view: StoreView, task: TaskRecord, liveState: LiveCl
     // The tasks of a very large service are marked for removal only after the service is gone.
     desired: view.service(task.service) === undefined ? 'remove' : task.desired,
     observed: task.observed,
-    // Older clients parse this text. Newer ones render their own from the reason.
+    // The stored text. Clients render their own from the reason.
     why: message,
     ...(reason && { reason }),
     exitCode: task.exitCode,

@@ -1,6 +1,7 @@
 /** Reads the keys of a Compose service that apply only when it runs as a container, and not as a plain process. */
 
 import { resolve } from '../../../../base/paths.js'
+import { intactText } from '../../../../base/text/decode-text.js'
 import type { ContainerSettings } from '../../../../model/spec/container.js'
 import type { RestartPolicy } from '../../../../model/spec/service.js'
 import { type Diagnostics, recordError, reportNoEffect } from '../diagnostics.js'
@@ -195,10 +196,9 @@ function readSecurityOption(field: YamlField, { lines, contents }: FileContext, 
   const content = contents.get(path)
   // The file is not loaded yet. The loader reads it, and parses the stack again.
   if (content === undefined) return undefined
-  if (!('text' in content)) return recordError(field, `${path} ${content.why}`, diagnostics)
-  return (
-    seccompOptionOf(content.text) ?? recordError(field, `${path} is not a seccomp profile; expected a JSON object`, diagnostics)
-  )
+  const text = intactText(content)
+  if (typeof text !== 'string') return recordError(field, `${path} ${text.why}`, diagnostics)
+  return seccompOptionOf(text) ?? recordError(field, `${path} is not a seccomp profile; expected a JSON object`, diagnostics)
 }
 
 function readDevice(field: YamlField, diagnostics: Diagnostics): string | undefined {

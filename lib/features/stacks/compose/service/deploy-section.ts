@@ -145,7 +145,7 @@ function resourceKeys(runsContainer: boolean) {
  * - `x-skein-parallel`: This many tasks of a job run at once. The default is `replicas`.
  * - `x-skein-priority`: This sets the [priority](docs/guides/quotas.md#priorities-and-fair-shares) of pending tasks.
  * - `x-skein-schedule`: The service is a job that runs on a schedule. The value is a cron expression, or a map.
- * - `x-skein-skip-on-rollback`: With `true`, a stack rollback does not [rerun this job](docs/guides/migrations.md#rollbacks).
+ * - `x-skein-skip-on-rollback`: With `false`, a stack rollback [reruns this job](docs/guides/migrations.md#rollbacks).
  */
 const deployKeys = (runsContainer: boolean) =>
   ({

@@ -39,7 +39,7 @@ export function readPorts(field: YamlField, diagnostics: Diagnostics): readonly 
   return [...new Map(ports.map((port) => [keyOf(port), port])).values()]
 }
 
-/** Releases before 0.3.0 did not read the `ports` of a process. Their files must still deploy, so mistakes are only reported. */
+/** A process runs without `ports` that have a mistake, which is only reported. */
 export function readProcessPorts(field: YamlField, diagnostics: Diagnostics): readonly Port[] | undefined {
   const { problems } = emptyDiagnostics()
   const ports = readPorts(field, { ...diagnostics, problems })

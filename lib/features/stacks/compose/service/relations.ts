@@ -2,13 +2,14 @@
  * Resolves the references between the services of a Compose file (`depends_on`, `links` and placement affinities), detects
  * dependency cycles, and sorts services into start order.
  */
+
+import { nearest } from '../../../../base/text/nearest.js'
 import { dependencyConditions, dependencyCycle, namesAwaited } from '../../../../model/spec/order.js'
 import type { Placement, ServiceSpec } from '../../../../model/spec/service.js'
 import type { Place } from '../../../../model/stacks/note.js'
 import { type Diagnostics, recordError, reportNoEffect, warnAt } from '../diagnostics.js'
 import { readFlag, reportUnexpected, type YamlField } from '../fields.js'
 import { knownDependencyKeys } from '../keys.js'
-import { nearest } from '../nearest.js'
 import { asField, choiceOf, fieldAt, mapOf, omitUndefined, recordOf } from '../readers.js'
 import { valueBytes } from '../source/budget.js'
 import { asMap } from '../source/merge.js'

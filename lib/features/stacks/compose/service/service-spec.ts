@@ -75,8 +75,8 @@ export function specOf(
       ...deploy.labels,
       ...omitUndefined({
         [imageLabel]: declared.image,
-        // Marks a container whose `build` and command an older client would read as a host process, so that the cluster can
-        // reject such an update.
+        // Marks a container whose `build` and command a loader without the cluster would read as a host process, so that the
+        // cluster can reject such an update.
         [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined,
       }),
       ...(declared['x-skein-reuse-container'] === false && { [reuseLabel]: 'false' }),

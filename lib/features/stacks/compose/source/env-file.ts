@@ -81,7 +81,7 @@ const escapes: Readonly<Record<string, string>> = {
  * @param earlierFiles Gives the variables that neither `env` nor an earlier line has.
  * @see Docker's documentation, "Syntax for environment files in Docker Compose"
  */
-export function readEnvText({ text: input, damaged }: DecodedText, env: Environment | LookUp, earlierFiles?: LookUp): EnvText {
+export function readEnvText({ text: input, isDamaged }: DecodedText, env: Environment | LookUp, earlierFiles?: LookUp): EnvText {
   const text = input.replace(/\r\n?/g, '\n')
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
@@ -100,8 +100,6 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
     const end = found?.end ?? endOfLine(text, at)
     const next = line + countLines(text, at, end)
     if (found !== undefined) {
-      // `damaged` holds the numbers of the lines that contain invalid UTF-8.
-      const isDamaged = Array.from({ length: next - line }, (_, index) => line + index).some((each) => damaged.has(each))
       inheritedCaveat = undefined
       const variable = evaluateAssignment(found, isDamaged, { outside: (name) => outside(name) ?? earlierFiles?.(name), lookUp })
       const caveat = found.caveat ?? inheritedCaveat
@@ -131,7 +129,7 @@ export function readLaterEnvText(content: DecodedText, outside: LookUp, earlierF
  * Reads the `raw` format of an `env_file`. Everything after the first `=` is the value, including quotes, `#` and `$`.
  * @see Compose specification, `env_file`: `format`
  */
-export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp): EnvText {
+export function readRawEnvText({ text, isDamaged }: DecodedText, outside: LookUp): EnvText {
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
   for (const [index, lineText] of text.split(/\r\n?|\n/).entries()) {
@@ -140,7 +138,7 @@ export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp):
     if (found !== null) {
       const [, name = '', value] = found
       const raw: Raw = value === undefined ? { kind: 'inherited' } : { kind: 'literal', text: value }
-      keep(evaluateAssignment({ name, line, end: 0, raw }, damaged.has(line), { outside, lookUp: outside }), variables)
+      keep(evaluateAssignment({ name, line, end: 0, raw }, isDamaged, { outside, lookUp: outside }), variables)
     } else if (!/^\s*(?:#|$)/.test(lineText))
       unreadable.push({ line, why: `expected KEY=VALUE, got "${lineText.trim().slice(0, 40)}"` })
   }
@@ -149,7 +147,7 @@ export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp):
 
 /** Like `readEnvText`, but returns plain values and all problems in file order. */
 export function parseEnvFile(text: string, env: Environment): EnvFile {
-  const read = readEnvText({ text: text.replace(/^\uFEFF/, ''), damaged: new Set() }, env)
+  const read = readEnvText({ text: text.replace(/^\uFEFF/, ''), isDamaged: false }, env)
   return { vars: valuesOf(read), problems: problemsOf(read) }
 }
 

@@ -12,7 +12,9 @@ export async function readEnvOption(file: string, read: ReadFile, parse: (text: 
     throw invalid(`cannot be read (${readFailureReason(error)})`, error)
   })
   if (bytes.length > envFileBytesMax) throw invalid(`larger than ${envFileBytesMax} bytes`)
-  const found = parse(decodeText(bytes))
+  const content = decodeText(bytes)
+  if ('why' in content) throw invalid(content.why)
+  const found = parse(content)
   const [problem] = problemsOf(found)
   if (problem !== undefined) throw invalid(`line ${problem.line}: ${problem.why}`)
   return found

@@ -4,17 +4,16 @@
  */
 
 import { dirname, resolve } from '../../../../base/paths.js'
-import { encodingHint } from '../../../../base/text/decode-text.js'
+import { type DecodedText, intactText, type NotText } from '../../../../base/text/decode-text.js'
+import { nearest } from '../../../../base/text/nearest.js'
 import type { Note } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { readMap, readText, reportUnexpected, type YamlField } from '../fields.js'
 import { knownNowhere } from '../keys.js'
-import { nearest } from '../nearest.js'
 import type { ParseContext } from '../parse-context.js'
 import { totalBytesOf, valueBytes } from './budget.js'
 import { withEnvironment } from './environment.js'
 import { mergeServices, withoutResets } from './merge.js'
-import type { FileContent } from './referenced-files.js'
 import { entryOf, interpolateSource, parseSource, withServices } from './source.js'
 import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
@@ -147,9 +146,7 @@ export class ExtendsResolver {
 }
 
 /** Returns the text with `\n` line endings. Any invalid byte is an error, because the line's meaning is then unknown. */
-export function textOf(content: FileContent): string | { readonly why: string } {
-  if (!('text' in content)) return content
-  const [first] = content.damaged
-  if (first === undefined) return content.text.replace(/\r\n?/g, '\n')
-  return { why: `is not UTF-8 in line ${first}; ${encodingHint}` }
+export function textOf(content: DecodedText | NotText): string | NotText {
+  const text = intactText(content)
+  return typeof text === 'string' ? text.replace(/\r\n?/g, '\n') : text
 }

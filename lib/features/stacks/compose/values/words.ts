@@ -1,7 +1,4 @@
-/**
- * A command line as `splitWords` has split it, or why it cannot be split.
- * @deprecated It is the result of `splitWords`. `loadStack` and `parseStack` return a command as an array of strings.
- */
+/** A command line as `splitWords` has split it, or why it cannot be split. */
 export type Words =
   | { readonly ok: true; readonly words: readonly string[]; readonly operators: readonly string[] }
   | { readonly ok: false; readonly why: string }
@@ -12,8 +9,6 @@ const shellOperators = new Set(['&&', '||', '|', ';', '&', '>', '>>', '<', '2>',
  * Splits a command line into words by the quoting rules of a shell, and by nothing else: no variables, globs or comments.
  * `operators` lists bare words only a shell would have understood: they are passed as arguments, which is rarely what was meant.
  * Source: POSIX.1-2017, Shell Command Language §2.2.
- * @deprecated Use `loadStack` or `parseStack`, which split a service's `command` by these rules. For other command lines, use a
- *   package that parses shell words.
  */
 export function splitWords(line: string): Words {
   const words: string[] = []

@@ -3,10 +3,10 @@
  * may be stale (`isOld`).
  */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { DashboardAction, PlanLine, ServiceActionName, ServiceRow } from '../protocol.js'
+import type { PlanLine, PlannedAction, ServiceActionName, ServiceRow } from '../protocol.js'
 import { sendAction } from './connection.js'
 import { type PendingAction, useDashboard } from './dashboard-state.js'
-import { Changes, useShowMore } from './parts.js'
+import { useShowMore } from './parts.js'
 import { useRead } from './use-cluster.js'
 
 const labels = {
@@ -61,10 +61,14 @@ export function ServiceButtons({ service, verbs }: { service: ServiceRow; verbs:
   )
 }
 
-/** The path of the plan that must be shown before the action. */
-function planPathOf(action: DashboardAction): string | undefined {
-  if (action.verb === 'rollbackStack') return `${encodeURIComponent(action.target)}?to=${action.to}`
-  return action.verb === 'drain' ? action.target : undefined
+const planNames = { rollback: 'rollback', rollbackStack: 'stackRollback', drain: 'drain' } as const
+
+function isPlanned(action: PendingAction['action']): action is PlannedAction {
+  return action.verb in planNames
+}
+
+function planPathOf(action: PlannedAction): string {
+  return action.verb === 'drain' ? action.target : `${encodeURIComponent(action.target)}?to=${action.to}`
 }
 
 type AwaitOutcome = (title: string, sent: Promise<void>) => void
@@ -98,21 +102,17 @@ export function useOutcomes() {
  * The confirmation dialog. `onClose` is called whenever it closes. If the request is still pending then, `onLeave` receives it
  * first, so that the page can show its outcome.
  */
-export function Confirm({
-  action,
-  name,
-  changes,
-  onClose,
-  onLeave,
-}: PendingAction & { onClose: () => void; onLeave: AwaitOutcome }) {
+export function Confirm({ action, name, onClose, onLeave }: PendingAction & { onClose: () => void; onLeave: AwaitOutcome }) {
   const pendingRequest = useRef<Promise<void> | undefined>(undefined)
   const dialog = useRef<HTMLDialogElement>(null)
   const count = useRef<HTMLInputElement>(null)
   const [isSending, setSending] = useState(false)
   const [rejection, setRejection] = useState('')
-  const planPath = planPathOf(action)
-  const plan = useRead(action.verb === 'drain' ? 'drain' : 'stackRollback', planPath)
-  const [lines, more] = useShowMore(plan.answer ?? [], 8)
+  const [refusals, setRefusals] = useState(0)
+  const planPath = isPlanned(action) ? planPathOf(action) : undefined
+  // The plan is read again after a refusal, because it may have become stale.
+  const plan = useRead(isPlanned(action) ? planNames[action.verb] : 'drain', planPath, { revision: String(refusals) })
+  const [lines, more] = useShowMore(plan.answer?.lines ?? [], 8, ({ tone }) => action.verb !== 'drain' && tone !== 'busy')
   const lacksPlan = planPath !== undefined && plan.answer === undefined
   const [label, effect] = labels[action.verb]
   useLayoutEffect(() => {
@@ -125,7 +125,11 @@ export function Confirm({
     setSending(true)
     setRejection('')
     pendingRequest.current = sendAction(
-      action.verb === 'scale' ? { ...action, replicas: Number(count.current?.value) } : action,
+      isPlanned(action)
+        ? { ...action, version: plan.answer?.version ?? 0 }
+        : action.verb === 'scale'
+          ? { ...action, replicas: Number(count.current?.value) }
+          : action,
     ).finally(() => {
       pendingRequest.current = undefined
     })
@@ -133,6 +137,7 @@ export function Confirm({
       () => dialog.current?.close(),
       (error: Error) => {
         setRejection(error.message)
+        setRefusals(refusals + 1)
         setSending(false)
       },
     )
@@ -152,7 +157,6 @@ export function Confirm({
             <input ref={count} type="number" min="0" required readOnly={isSending} defaultValue={String(action.replicas)} />
           </label>
         )}
-        {changes && <Changes changes={changes} />}
         {planPath !== undefined && plan.fault === undefined && (
           <div role="status">
             {lines.map(({ tone, text }) => (

@@ -5,11 +5,12 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type {
-  DashboardAction,
   DashboardMetrics,
   DashboardTaskRow,
+  DirectAction,
   EventRow,
   NodeRow,
+  PlannedAction,
   ProblemRow,
   QueueRow,
   ServiceRow,
@@ -18,11 +19,9 @@ import type {
 
 /** An action that waits for confirmation. */
 export interface PendingAction {
-  readonly action: DashboardAction
+  readonly action: DirectAction | PlannedAction
   /** The name of the action's target. */
   readonly name: string
-  /** What the action changes, if the page knows that already. */
-  readonly changes?: readonly string[] | undefined
 }
 
 export interface DashboardState {

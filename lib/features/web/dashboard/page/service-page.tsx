@@ -23,9 +23,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
   const [spec, moreOfSpec] = useShowMore(answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
   // The target of the rollback button: an earlier version that has not failed, and differs from the current one.
-  const previous = answer?.versions.find(
-    ({ state, tone, changesOnRollback }) => state !== 'current' && tone !== 'bad' && changesOnRollback?.length !== 0,
-  )
+  const previous = answer?.versions.find(({ state, tone, isRestorable }) => state !== 'current' && tone !== 'bad' && isRestorable)
   const details = {
     URLs: linksOf(answer?.urls),
     Runs: runs && <code>{runs}</code>,
@@ -50,7 +48,6 @@ export function ServicePage({ service }: { service: ServiceRow }) {
               <ActionButton
                 name={`${name} to the previous version (${previous.version})`}
                 action={{ verb: 'rollback', target: id, to: previous.version }}
-                changes={previous.changesOnRollback}
               />
             )}
           </span>
@@ -87,7 +84,7 @@ function Versions({ service: { id, name, isJob }, versions }: { service: Service
   return (
     <Panel title="Versions">
       <ul>
-        {versions.map(({ version, state, tone, replacedAtMs, changes, changesOnRollback }) => (
+        {versions.map(({ version, state, tone, replacedAtMs, changes, isRestorable }) => (
           <li key={version}>
             <div class="row">
               <b>{isJob ? `${state === 'current' ? 'Current' : 'Earlier'} version` : `Version ${version}`}</b>
@@ -97,13 +94,9 @@ function Versions({ service: { id, name, isJob }, versions }: { service: Service
                   until <Time atMs={replacedAtMs} />
                 </small>
               )}
-              {mayOperate && state !== 'current' && changesOnRollback?.length !== 0 && (
+              {mayOperate && state !== 'current' && isRestorable && (
                 <span class="end">
-                  <ActionButton
-                    name={`${name} to version ${version}`}
-                    action={{ verb: 'rollback', target: id, to: version }}
-                    changes={changesOnRollback}
-                  />
+                  <ActionButton name={`${name} to version ${version}`} action={{ verb: 'rollback', target: id, to: version }} />
                 </span>
               )}
             </div>

@@ -4,10 +4,10 @@
  */
 
 import { messageOf } from '../../../../base/errors.js'
-import { generationsOf, namesUsed } from '../../../../features/stacks/compose/generations.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
+import { generationsOf, namesUsed } from '../../../../model/stacks/generations.js'
 import type { StackConfig } from '../../../../model/stacks/loaded-stack.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { CliSession } from '../../session.js'

@@ -17,7 +17,7 @@ import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
 import { type CliSession, dataDir, passphraseIn } from '../../session.js'
 import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
-import { skipJobsFlag } from './restore-flags.js'
+import { addSkipFlags } from './restore-flags.js'
 
 export function addBackupCommands(program: Command, withSession: WithSession): void {
   const passphrase = 'reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin'
@@ -31,15 +31,13 @@ export function addBackupCommands(program: Command, withSession: WithSession): v
       .option('--pin', 'with --to: keep the backup until you unpin it; otherwise retention may delete it'),
   ).action(withSession(backup))
   addOffSiteCommands(program, withSession)
-  program
+  const restoring = program
     .command('restore')
     .description(`restore a backup as a new cluster by creating the data directory of its first manager; ${passphrase}`)
     .argument('<file>', 'file created by skein backup, or - for stdin')
     .option('--dir <dir>', 'data directory to create; must be empty if it exists (env SKEIN_DIR, default ./.skein)')
     .option('--name <name>', 'name of the first manager; reuse a node name from the old cluster to inherit its labels')
-    .option(...skipJobsFlag)
-    .addOption(formatOption())
-    .action(withSession(restore))
+  addSkipFlags(restoring).addOption(formatOption()).action(withSession(restore))
 }
 
 async function backup(
@@ -69,7 +67,7 @@ async function backup(
 async function restore(
   session: CliSession,
   input: string,
-  flags: { readonly name?: string; readonly skipCompletedJobs?: true },
+  flags: { readonly name?: string; readonly skipCompletedJobs?: boolean },
 ): Promise<ExitCode> {
   const dir = dataDir(session.deps, session.options)
   if (input === '-' && passphraseIn(session.deps) === undefined)

@@ -1,7 +1,7 @@
 /** `skein registry`: stores credentials for private image registries in the cluster, so that every node can pull from them. */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
-import { decodeText } from '../../../../base/text/decode-text.js'
+import { textOfStdin } from '../../../../base/text/decode-text.js'
 import type { Registry } from '../../../../protocol/contract/data/images.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -46,7 +46,7 @@ async function login(
 
 /** Rejects a terminal, which would show the password as it is typed. */
 async function passwordOfStdin({ deps }: CliSession): Promise<string> {
-  const password = deps.isTyped ? '' : decodeText(await deps.readStdin()).text.replace(/\r?\n$/, '')
+  const password = deps.isTyped ? '' : textOfStdin(await deps.readStdin(), 'password').replace(/\r?\n$/, '')
   if (password !== '') return password
   const message = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'password' })

@@ -10,13 +10,17 @@ export interface RestoreFlags {
   readonly restore?: string
   readonly run?: string
   readonly rehearse?: true
-  readonly skipCompletedJobs?: true
+  readonly skipCompletedJobs?: boolean
 }
 
-export const skipJobsFlag = ['--skip-completed-jobs', 'do not run the jobs again that had completed before the backup'] as const
+export function addSkipFlags(command: Command, prefix = ''): Command {
+  return command
+    .option('--skip-completed-jobs', `${prefix}do not repeat the jobs that had completed before the backup (default)`)
+    .option('--no-skip-completed-jobs', `${prefix}run those jobs and the pre-deploy commands again, because their data is lost`)
+}
 
 export function addRestoreFlags(command: Command): Command {
-  return command
+  command
     .option(
       '--restore <url>',
       'restore the cluster from an off-site backup (disaster recovery); reads the passphrase from SKEIN_PASSPHRASE or stdin',
@@ -25,7 +29,7 @@ export function addRestoreFlags(command: Command): Command {
     .addOption(
       new Option('--rehearse', 'with --restore: run a test restore, with services, schedules, ACME and the webhook paused'),
     )
-    .option(skipJobsFlag[0], `with --restore: ${skipJobsFlag[1]}`)
+  return addSkipFlags(command, 'with --restore: ')
 }
 
 /** Undefined without `--restore`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

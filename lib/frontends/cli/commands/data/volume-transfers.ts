@@ -45,33 +45,16 @@ export function addTransferCommands(volume: Command, withSession: WithSession): 
     .addOption(allNamespacesOption())
     .action(withSession(transfers))
   const snapshot = volume.command('snapshot').description('manage volume snapshots; a snapshot is a full copy of the data')
-  const withOlderName = (name: string, older: string, args: string, description: string): readonly Command[] => [
-    add(`${name} ${args}`, description, snapshot),
-    add(`${older} ${args}`, `older name for skein volume snapshot ${name}`),
-  ]
-  for (const command of withOlderName(
-    'create',
-    'copy',
-    '<volume>',
-    'create a snapshot (a full copy) of a volume on another node',
-  ))
-    command
-      .option(...to)
-      .option('--pin', 'keep the snapshot until you unpin or remove it; otherwise retention deletes it')
-      .option(...detach)
-      .action(withSession(withVolumeName(copy)))
-  for (const command of withOlderName(
-    'ls',
-    'copies',
-    '[volume]',
-    'list snapshots and data retained by moves and restores, newest first',
-  ))
-    command
-      .option('--retired', "list the retired volumes of images' VOLUMEs and anonymous volumes instead")
-      .addOption(allNamespacesOption())
-      .action(withSession(withVolumeName(copies)))
-  for (const command of withOlderName('rm', 'discard', '<snapshot...>', 'remove snapshots by ID'))
-    command.action(withSession(discard))
+  add('create <volume>', 'create a snapshot (a full copy) of a volume on another node', snapshot)
+    .option(...to)
+    .option('--pin', 'keep the snapshot until you unpin or remove it; otherwise retention deletes it')
+    .option(...detach)
+    .action(withSession(withVolumeName(copy)))
+  add('ls [volume]', 'list snapshots and data retained by moves and restores, newest first', snapshot)
+    .option('--retired', "list the retired volumes of images' VOLUMEs and anonymous volumes instead")
+    .addOption(allNamespacesOption())
+    .action(withSession(withVolumeName(copies)))
+  add('rm <snapshot...>', 'remove snapshots by ID', snapshot).action(withSession(discard))
   add('pin <snapshot>', 'keep a snapshot until you unpin or remove it', snapshot).action(withSession(pin))
   add('unpin <snapshot>', 'let retention delete a pinned snapshot', snapshot).action(withSession(unpin))
   add('restore <volume>', 'restore a volume from a snapshot or an off-site backup, and start its tasks')

@@ -113,17 +113,10 @@ async function runNow(session: CliSession, ref: string, options: WaitFlags & { r
     ? await restart()
     : await restart({ ifVersion: service.version }).catch((error: unknown) => {
         if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return undefined
-        if (lacksConditionalRestarts(error)) return restart()
         throw error
       })
   // If the job has changed since the check above, another run may have begun.
   return started === undefined ? runNow(session, id, options) : waitFor(session, [started], options, 'restart')
-}
-
-/** An older manager does not know the option, and a newer one refuses it until all managers do. */
-function lacksConditionalRestarts(error: unknown): boolean {
-  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return error.detail.reason === 'upgrade-required'
-  return isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')
 }
 
 async function setSuspended(session: CliSession, ref: string, { suspended }: { readonly suspended: boolean }): Promise<ExitCode> {

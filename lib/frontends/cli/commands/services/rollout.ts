@@ -38,10 +38,14 @@ export function addRolloutCommands(program: Command, withSession: WithSession): 
 export async function rollBack(
   session: CliSession,
   ref: string,
-  options: WaitFlags & { readonly to?: number },
+  options: WaitFlags & { readonly to?: number; readonly revertAccessRules?: boolean },
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
-  const service = await services.rollback(ref, { ...session.call, ...(options.to !== undefined && { to: options.to }) })
+  const service = await services.rollback(ref, {
+    ...session.call,
+    ...(options.to !== undefined && { to: options.to }),
+    ...(options.revertAccessRules && { revertAccessRules: true }),
+  })
   reportRollback(session, service)
   return waitFor(session, [service], options)
 }

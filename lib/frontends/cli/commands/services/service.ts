@@ -96,6 +96,7 @@ export function addServiceCommands(program: Command, withSession: WithSession, c
     .action(withSession(rebalanceServices))
   add('rollback <service>', 'roll back a service to an earlier version and wait for completion')
     .option('--to <version>', 'a version from skein rollout history (default: the last good one)', count)
+    .option('--revert-access-rules', 'restore the access rules of that version instead of keeping the current ones')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
     .action(withSession(rollBack))
   add('rm <service...>', 'remove services and wait for their processes to exit')

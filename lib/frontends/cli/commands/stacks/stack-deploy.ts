@@ -12,7 +12,7 @@ import { addressLines, failureWith, outcomeValues } from '../../print/service-ou
 import type { CliSession } from '../../session.js'
 import { confirm, promptForMode } from './stack-confirm.js'
 import { type FileFlags, readInMode, readStackFiles } from './stack-files.js'
-import type { PlanFlags } from './stack-plan.js'
+import { type PlanFlags, planOf, showingNewPlan } from './stack-plan.js'
 import { doneLines, stackProgressOptions } from './stack-progress.js'
 
 export interface DeployFlags extends FileFlags, PlanFlags {
@@ -46,6 +46,7 @@ export async function deployStack(session: CliSession, loaded: Stack, flags: Dep
       prune,
       services: flags.service,
       shareVolumes: flags.shareVolumes,
+      revertAccessRules: flags.revertAccessRules,
       routed: flags.routed,
       start: flags.start,
       pull: flags.pull,
@@ -56,12 +57,16 @@ export async function deployStack(session: CliSession, loaded: Stack, flags: Dep
       acceptsAny: flags.yes,
       message: flags.message,
     }
+    const deployFiles = (files: Stack) =>
+      showingNewPlan(session, stacks.deploy({ loaded: files }, { ...options, mode }), () =>
+        planOf(session, files, { ...flags, mode }),
+      )
     try {
-      return await stacks.deploy({ loaded }, { ...options, mode })
+      return await deployFiles(loaded)
     } catch (error) {
       // If the user chose Compose mode at the prompt, `ask` declined the Swarm-mode plan. Deploy again in the chosen mode.
       if (mode === flags.mode || mode === 'swarm' || !isDeclined(error)) throw error
-      return await stacks.deploy({ loaded: await readInMode(session, loaded, mode) }, { ...options, mode })
+      return await deployFiles(await readInMode(session, loaded, mode))
     }
   })
 }

@@ -2,9 +2,9 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { localPath, relative } from '../../../../base/paths.js'
-import { firstNames, namesUsed, withGenerations } from '../../../../features/stacks/compose/generations.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
+import { firstNames, namesUsed, withGenerations } from '../../../../model/stacks/generations.js'
 import type { StackNetwork } from '../../../../model/stacks/loaded-stack.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { hiddenValue } from '../../../../model/tenants/hidden.js'

@@ -12,7 +12,7 @@ import { changeLines } from '../../print/rollback-report.js'
 import type { CliSession } from '../../session.js'
 import { shortImage } from '../services/task.js'
 import { showDeploy } from './stack-deploy.js'
-import { printPlan } from './stack-plan.js'
+import { printPlan, showingNewPlan } from './stack-plan.js'
 import { stackProgressOptions } from './stack-progress.js'
 
 const outcomeTones = {
@@ -74,14 +74,15 @@ interface RollbackFlags {
   readonly ifVersion?: number
   readonly detach?: boolean
   readonly start?: boolean
+  readonly revertAccessRules?: boolean
   readonly message?: string
 }
 
 export async function rollBackStack(session: CliSession, stack: string, flags: RollbackFlags): Promise<ExitCode> {
-  const { to, start, ifVersion, detach, message } = flags
+  const { to, start, ifVersion, detach, message, revertAccessRules } = flags
   const { stacks, services } = await session.cluster()
-  if (flags.plan)
-    return printPlan(session, await stacks.planRollback(stack, { ...stackProgressOptions(session), to, start }), flags)
+  const plan = () => stacks.planRollback(stack, { ...stackProgressOptions(session), to, start, revertAccessRules })
+  if (flags.plan) return printPlan(session, await plan(), flags)
   const { items } = await services.list({ labels: { [stackLabel]: stack } }, session.call)
   const report = (result: DeployResult): DeployResult => {
     for (const { service } of session.output.options.quiet ? [] : result.services) {
@@ -96,6 +97,12 @@ export async function rollBackStack(session: CliSession, stack: string, flags: R
       call.onProgress?.(event)
     }
     const condition = ifVersion === undefined ? {} : { ifVersion }
-    return report(await stacks.rollback(stack, { ...call, ...condition, onProgress, to, start, message, wait: !detach }))
+    return report(
+      await showingNewPlan(
+        session,
+        stacks.rollback(stack, { ...call, ...condition, onProgress, to, start, message, revertAccessRules, wait: !detach }),
+        plan,
+      ),
+    )
   })
 }

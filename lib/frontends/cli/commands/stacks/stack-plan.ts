@@ -1,4 +1,6 @@
 /** `skein stack plan`: what a deploy would do. Changes nothing. */
+import { isSkeinError } from '../../../../base/errors.js'
+import type { Stack } from '../../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import type { PlanOptions, StackPlan } from '../../../../protocol/contract/stacks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -14,6 +16,7 @@ export interface PlanFlags {
   readonly prune?: boolean
   readonly service?: readonly string[]
   readonly shareVolumes?: boolean
+  readonly revertAccessRules?: boolean
   readonly routed?: boolean
   readonly start?: boolean
   readonly pull?: PlanOptions['pull']
@@ -26,14 +29,18 @@ export async function planStack(
   name: string | undefined,
   flags: FileFlags & PlanFlags & { readonly exitCode?: boolean },
 ): Promise<ExitCode> {
-  const loaded = await readStackFiles(session, name, flags)
+  return printPlan(session, await planOf(session, await readStackFiles(session, name, flags), flags), flags)
+}
+
+export async function planOf(session: CliSession, loaded: Stack, flags: PlanFlags): Promise<StackPlan> {
   const { stacks } = await session.cluster()
-  const plan = await stacks.plan(
+  return await stacks.plan(
     { loaded },
     {
       ...stackProgressOptions(session),
       prune: flags.prune,
       shareVolumes: flags.shareVolumes,
+      revertAccessRules: flags.revertAccessRules,
       routed: flags.routed,
       start: flags.start,
       pull: flags.pull,
@@ -42,7 +49,23 @@ export async function planStack(
       services: flags.service,
     },
   )
-  return printPlan(session, plan, flags)
+}
+
+/** Prints the new plan if `change` is refused because the plan that its user has seen is stale. */
+export async function showingNewPlan<T>(session: CliSession, change: Promise<T>, plan: () => Promise<StackPlan>): Promise<T> {
+  try {
+    return await change
+  } catch (error) {
+    const isStale = isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') && 'plan' in Object(error.detail.current)
+    // Other formats print one value, which is the error. It summarises the plan, also if planning fails now.
+    const { format = 'table', quiet } = session.output.options
+    if (isStale && format === 'table' && !quiet)
+      await plan().then(
+        (fresh) => printPlan(session, fresh, {}),
+        () => undefined,
+      )
+    throw error
+  }
 }
 
 export function printPlan(session: CliSession, plan: StackPlan, flags: { readonly exitCode?: boolean }): ExitCode {

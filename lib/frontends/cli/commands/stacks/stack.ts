@@ -53,6 +53,7 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     .option('--routed', 'plan a deploy with --routed')
     .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
+    .option('--revert-access-rules', 'plan a deploy with --revert-access-rules')
     .option('--exit-code', planExitCodeHelp)
     .action(withSession(planStack))
   addFileOptions(add('export [stack]', 'export a Compose file or a running stack as Kubernetes manifests (preview)'), 'found')
@@ -69,11 +70,8 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     'rollback <stack>',
     'roll back a stack to an earlier release, including images, secrets and configs, and wait for completion',
   )
-    .option(
-      '--to <release>',
-      'a release from skein stack history (default: the last one that succeeded before the newest)',
-      count,
-    )
+    .option('--to <release>', 'a release from skein stack history (default: the last good one before the newest)', count)
+    .option('--revert-access-rules', 'restore the access rules of that release instead of keeping the current ones')
     .addOption(startOption())
     .option('--plan', 'show the planned changes without applying them (dry run)')
     .addOption(new Option('--exit-code', `like --plan, and ${planExitCodeHelp}`).implies({ plan: true }))
@@ -105,6 +103,7 @@ function addDeployOptions(command: Command): Command {
     .option('--prune', 'remove services that are no longer in the Compose files, once the others are running')
     .option('--routed', "route the stack's new networks, so that each container's address works on every node (preview)")
     .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
+    .option('--revert-access-rules', 'undo access rules that were set outside the Compose files')
     .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', collectValues)
     .addOption(startOption())
     .addOption(pullOption())

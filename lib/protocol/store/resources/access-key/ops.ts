@@ -33,7 +33,7 @@ const newKey = {
 
 /** An `isAnonymous` operation makes no event, so its command names no requester. */
 export const accessKeyOps = {
-  'access.create': operation({ level: 5, fields: newKey }, (draft, op) => {
+  'access.create': operation({ fields: newKey }, (draft, op) => {
     const { tables, atMs, version } = draft
     const { name, keyRole: role, fingerprint, anchor, reachesAll, expiresAtMs, createdBy } = op
     const [id, namespace] = [idOfKey(fingerprint), namespaceOf(op)]
@@ -57,17 +57,17 @@ export const accessKeyOps = {
   }),
   /** Submitted with the first key that pins the anchor. `sealed` is its private key, which the leader has encrypted. */
   'access.anchor': operation(
-    { level: 5, fields: { id: string, certificate: bytes, sealed: bytes, root: string } },
+    { fields: { id: string, certificate: bytes, sealed: bytes, root: string } },
     (draft, { id, certificate, sealed, root }) =>
       draft.write({ kind: 'keyAnchor', key: id, record: { id, certificate, sealed, root } }),
   ),
-  'access.revoke': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+  'access.revoke': operation({ fields: { id: string } }, (draft, { id }) => {
     const key = draft.tables.accessKey(id)
     if (key === undefined)
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', `access key ${id} is revoked already`, { kind: 'access key', ref: id })
     revokeKey(draft, key)
   }),
-  'access.used': operation({ level: 5, isAnonymous: true, fields: { ids: array(string), hourMs: natural } }, (draft, op) => {
+  'access.used': operation({ isAnonymous: true, fields: { ids: array(string), hourMs: natural } }, (draft, op) => {
     for (const id of op.ids) {
       const key = draft.tables.accessKey(id)
       if (key !== undefined && (key.usedAtMs ?? -1) < op.hourMs)

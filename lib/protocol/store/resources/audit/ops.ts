@@ -4,7 +4,6 @@
  */
 
 import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { AuditFacts } from '../../../../model/tenants/audit.js'
 import { displayTime } from '../../display-time.js'
 import type { StoreDraft } from '../../draft.js'
@@ -25,12 +24,9 @@ export const auditFields: Reader<AuditFacts> = object({
 /** An `isAnonymous` operation makes no event, so its command names no requester. */
 export const auditOps = {
   /** For calls that change no table. A change carries its entry in `CommandHead.audit`. */
-  'audit.add': operation(
-    { level: levelFor('audit'), isAnonymous: true, fields: { entries: array(auditFields) } },
-    (draft, { entries }) => {
-      for (const fields of entries) addToAudit(draft, fields)
-    },
-  ),
+  'audit.add': operation({ isAnonymous: true, fields: { entries: array(auditFields) } }, (draft, { entries }) => {
+    for (const fields of entries) addToAudit(draft, fields)
+  }),
 }
 
 /**

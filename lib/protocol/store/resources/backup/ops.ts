@@ -5,7 +5,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, object, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import { checksumOf, checksumOfOutput, knownBackups, withBackup } from '../../../../model/data/known-backups.js'
 import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
@@ -18,23 +18,16 @@ import { historyFields, knownBackup, scheduleFields } from './rows.js'
  * command names no requester.
  */
 export const backupOps = {
-  'backups.schedule': operation(
-    { level: 6, fields: { schedule: object(scheduleFields) } },
-    (draft, { schedule }) => {
-      // An app may set its schedule at each start. During a rehearsal (a test restore) it stays paused, or it would save old data
-      // as the newest backup.
-      draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
-    },
-    ({ schedule }) =>
-      schedule.prune === undefined
-        ? undefined
-        : { what: 'a backup schedule without retention', level: levelFor('backupsWithoutPruning') },
-  ),
+  'backups.schedule': operation({ fields: { schedule: object(scheduleFields) } }, (draft, { schedule }) => {
+    // An app may set its schedule at each start. During a rehearsal (a test restore) it stays paused, or it would save old data
+    // as the newest backup.
+    draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
+  }),
   /**
    * Removes the schedule and its outcomes. Keeps what is known of existing backups: the last `good` one, the volumes `saved` in
    * it, and the `known` list.
    */
-  'backups.unschedule': operation({ level: 6, fields: {} }, (draft) => {
+  'backups.unschedule': operation({ fields: {} }, (draft) => {
     if (draft.tables.backupSchedule() === undefined) throw noSchedule()
     const { good, saved, known } = draft.tables.backupHistory()
     draft.write({ kind: 'backupSchedule', key, record: undefined })
@@ -46,22 +39,18 @@ export const backupOps = {
    * still has that target.
    */
   'backups.record': operation(
-    { level: 6, isAnonymous: true, fields: { target: optional(string), history: object(historyFields) } },
+    { isAnonymous: true, fields: { target: optional(string), history: object(historyFields) } },
     (draft, { target, history }) => {
       if (target !== undefined && target !== draft.tables.backupSchedule()?.target) return
       const record: BackupHistory = { ...draft.tables.backupHistory(), ...history }
       draft.write({ kind: 'backupHistory', key, record })
     },
-    ({ history }) => ({
-      what: 'an off-site backup',
-      level: levelFor(history.withoutPipefail === undefined ? 'offSiteBackups' : 'pipefailWarnings'),
-    }),
   ),
   /**
    * Adds a finished backup to the bounded list of known backups. The newest backup of each project file, and with the
    * capability `lastCopies` of each volume, stays listed however old it is. Both are identified by checksums of their names.
    */
-  'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
+  'backups.remember': operation({ isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
     const volumes = supports(draft.tables.cluster, 'lastCopies') ? [...draft.tables.volumes()] : []
     const down = supports(draft.tables.cluster, 'lastProjectFiles') ? removedBindChecksums(draft.tables) : []
     const outputs = supports(draft.tables.cluster, 'lastOutputs')
@@ -80,7 +69,7 @@ export const backupOps = {
       record: { ...was, known: withBackup(knownBackups(was), backup, needed) },
     })
   }),
-  'backups.forget': operation({ level: 7, isAnonymous: true, fields: { runs: array(string) } }, (draft, { runs }) => {
+  'backups.forget': operation({ isAnonymous: true, fields: { runs: array(string) } }, (draft, { runs }) => {
     const was = draft.tables.backupHistory()
     draft.write({
       kind: 'backupHistory',

@@ -6,7 +6,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { blobReservedMs, blobsMax, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
@@ -30,7 +29,7 @@ export const blobOps = {
    * of the same size, keeps its encryption key (`sealed`).
    */
   'blob.reserve': operation(
-    { level: 5, fields: { ...ofBlob, id: string, sizeBytes: natural, sealed: bytes, uploadAt: optional(string) } },
+    { fields: { ...ofBlob, id: string, sizeBytes: natural, sealed: bytes, uploadAt: optional(string) } },
     (draft, { namespace, digest, id, sizeBytes, sealed, uploadAt }) => {
       checkNamespace(draft.tables, namespace)
       const was = draft.tables.blob(digest, namespace)
@@ -54,23 +53,22 @@ export const blobOps = {
       const blob = isRetained ? was : { id, digest, sizeBytes, sealed, holders: [], ...inNamespace(namespace) }
       write(draft, { ...blob, reservedUntilMs: draft.atMs + blobReservedMs, uploadAt })
     },
-    () => ({ what: 'sending files and images', level: levelFor('blobs') }),
   ),
   /** Completes an upload. Any earlier replicas were lost and had different encrypted bytes, so `node` becomes the only holder. */
-  'blob.store': operation({ level: 5, fields: { ...ofBlob, id: string, file: string, node: string } }, (draft, op) => {
+  'blob.store': operation({ fields: { ...ofBlob, id: string, file: string, node: string } }, (draft, op) => {
     const was = draft.tables.blob(op.digest, op.namespace)
     if (was?.id !== op.id) throw missingBlob(op.digest)
     write(draft, { ...was, file: op.file, holders: [op.node], uploadAt: undefined, isRestored: undefined })
   }),
   /** Records whether a node has a replica. Skipped if the blob has since been collected or uploaded again. */
-  'blob.hold': operation({ level: 5, fields: { ...ofBlob, file: string, node: string, holds: boolean } }, (draft, op) => {
+  'blob.hold': operation({ fields: { ...ofBlob, file: string, node: string, holds: boolean } }, (draft, op) => {
     const was = draft.tables.blob(op.digest, op.namespace)
     if (was?.file !== op.file) return
     const others = was.holders.filter((node) => node !== op.node)
     write(draft, op.holds ? { ...was, holders: [...others, op.node], isRestored: undefined } : { ...was, holders: others })
   }),
   /** Forgets the blobs that nothing needs or reserves, and the tags that builds gave them. */
-  'blobs.collect': operation({ level: 5, fields: {} }, (draft) => {
+  'blobs.collect': operation({ fields: {} }, (draft) => {
     const { tables, atMs } = draft
     const needed = neededBlobs(tables)
     const reserved = [...tables.blobs()].filter(({ reservedUntilMs }) => reservedUntilMs > atMs)
@@ -86,7 +84,7 @@ export const blobOps = {
   }),
   /** Gives a name to the image whose configuration is the blob. */
   'image.tag': operation(
-    { level: 5, fields: { ...ofBlob, name: string, platform: string, layers: array(string), isBuilt: boolean } },
+    { fields: { ...ofBlob, name: string, platform: string, layers: array(string), isBuilt: boolean } },
     (draft, { namespace, digest, name, platform, layers, isBuilt }) => {
       const { tables, atMs } = draft
       const more = tables.imageTag(name, namespace) === undefined ? 1 : 0
@@ -101,7 +99,7 @@ export const blobOps = {
       if (!isBuilt) useBlobs(draft, [digest], namespace)
     },
   ),
-  'image.untag': operation({ level: 5, fields: { namespace: optional(string), name: string } }, (draft, { namespace, name }) => {
+  'image.untag': operation({ fields: { namespace: optional(string), name: string } }, (draft, { namespace, name }) => {
     const tag = draft.tables.imageTag(name, namespace)
     if (tag === undefined)
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', `image ${name}: the cluster stores none; see skein image ls`, {

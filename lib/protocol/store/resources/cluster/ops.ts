@@ -40,9 +40,8 @@ const access: Reader<Access> = object({
   keyring: maybeKeyring,
 })
 
-/** An operation's `level` is the lowest at which it may be written. */
 export const clusterOps = {
-  'cluster.found': operation({ level: 1, fields: { id: string, access, settings } }, (draft, { id, access, settings }) => {
+  'cluster.found': operation({ fields: { id: string, access, settings } }, (draft, { id, access, settings }) => {
     const { cluster } = draft.tables
     if (cluster !== undefined) {
       const message = `the cluster is founded already, as ${cluster.id}; join it instead`
@@ -62,7 +61,7 @@ export const clusterOps = {
     }
     draft.write({ kind: 'cluster', key: '', record })
   }),
-  'cluster.settings': operation({ level: 1, fields: { settings } }, (draft, { settings }) => {
+  'cluster.settings': operation({ fields: { settings } }, (draft, { settings }) => {
     const { cluster } = draft.tables
     if (cluster === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {
@@ -75,14 +74,14 @@ export const clusterOps = {
       record: { ...cluster, settings: checkClusterSettings(settings), version: draft.version },
     })
   }),
-  'cache.configure': operation({ level: 8, fields: { cacheBytes: natural } }, (draft, { cacheBytes }) => {
+  'cache.configure': operation({ fields: { cacheBytes: natural } }, (draft, { cacheBytes }) => {
     const { cluster } = draft.tables
     if (cluster !== undefined)
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, cacheBytes, version: draft.version } })
   }),
   /** Follows the `cluster.access` that replaces the token. */
   'cluster.tokenRotated': operation(
-    { level: 9, fields: { role: oneOf('manager', 'worker'), wallMs: natural } },
+    { fields: { role: oneOf('manager', 'worker'), wallMs: natural } },
     (draft, { role, wallMs }) => {
       const { cluster } = draft.tables
       const time = role === 'manager' ? { managerTokenAtMs: wallMs } : { workerTokenAtMs: wallMs }
@@ -90,7 +89,7 @@ export const clusterOps = {
     },
   ),
   /** Refused if the cluster record changed since `ifVersion`, because new roots and tokens are derived from the previous ones. */
-  'cluster.access': operation({ level: 1, fields: { access, ifVersion: natural } }, (draft, { access, ifVersion }) => {
+  'cluster.access': operation({ fields: { access, ifVersion: natural } }, (draft, { access, ifVersion }) => {
     const { cluster } = draft.tables
     if (cluster === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {
@@ -112,7 +111,6 @@ export const clusterOps = {
    */
   'cluster.level': operation(
     {
-      level: 1,
       fields: {
         level: natural,
         /** From level 5 on. The number of managers that bootstrapped the cluster. */
@@ -143,7 +141,7 @@ export const clusterOps = {
   /**
    * Lets a service run during a rehearsal (a test restore, in which services are paused). Without `service`, ends the rehearsal.
    */
-  'rehearsal.start': operation({ level: 6, fields: { service: optional(string) } }, (draft, { service }) => {
+  'rehearsal.start': operation({ fields: { service: optional(string) } }, (draft, { service }) => {
     const { cluster } = draft.tables
     if (cluster?.rebuild?.started === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'this cluster is not a rehearsal, so nothing is paused', {
@@ -155,7 +153,7 @@ export const clusterOps = {
     draft.write({ kind: 'cluster', key: '', record: { ...cluster, rebuild, version: draft.version } })
   }),
   /** Recovers from a permanent loss of quorum: removes every manager except `keep`, as `node.remove` does. */
-  'cluster.recover': operation({ level: 1, fields: { keep: string } }, (draft, { keep }) => {
+  'cluster.recover': operation({ fields: { keep: string } }, (draft, { keep }) => {
     keepOneManager(draft, keep)
     // The surviving log may lack the last entries. Skip past the fencing tokens and cron runs that they may have issued, and
     // freeze the address blocks of routed networks until every node has caught up.

@@ -31,7 +31,7 @@ export const diskOps = {
    * because of a quota or a full disk.
    */
   'disk.measured': operation(
-    { level: 6, isAnonymous: true, fields: { node: string, changed: dataSizes, gone: array(string), holds: writeHolds } },
+    { isAnonymous: true, fields: { node: string, changed: dataSizes, gone: array(string), holds: writeHolds } },
     (draft, { node, changed, gone, holds }) => {
       const outdated = new Set([...gone, ...changed.map(({ name }) => name)])
       const remaining = draft.tables.disk(node)?.sizes.filter(({ name }) => !outdated.has(name)) ?? []
@@ -43,7 +43,7 @@ export const diskOps = {
    * Records a complete snapshot that was found on a node. For one that is already recorded, only the node and namespace are
    * updated.
    */
-  'spare.found': operation({ level: 6, fields: { id: string, node: string, ...copyFields } }, (draft, op) => {
+  'spare.found': operation({ fields: { id: string, node: string, ...copyFields } }, (draft, op) => {
     const { tables } = draft
     const { id, node, names, sources, sizeBytes, keep, undoUntilMs } = op
     const nodeName = tables.node(node)?.name

@@ -11,7 +11,6 @@ export const eventOps = {
   /** Applying it does nothing. `recordEvents` adds the events once the whole command has succeeded. */
   'events.add': operation(
     {
-      level: 3,
       fields: {
         events: array(
           object({

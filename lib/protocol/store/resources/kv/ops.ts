@@ -6,7 +6,6 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import type { KeyValue } from '../../../../model/apps/kv.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
@@ -33,7 +32,6 @@ export const kvOps = {
   /** Rejects the command unless the key has this version and this value. */
   'kv.check': operationInNamespace(
     {
-      level: levelFor('keyExpiry'),
       isAnonymous: true,
       fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) },
     },
@@ -54,10 +52,10 @@ export const kvOps = {
    * Follows the `kv.put` of the same key. The key is deleted after `ttlMs` or when its writer's lease ends, whichever comes
    * first.
    */
-  'kv.lifetime': operationInNamespace({ level: levelFor('keyExpiry'), isAnonymous: true, fields: lifetime }, setKeyLifetime),
+  'kv.lifetime': operationInNamespace({ isAnonymous: true, fields: lifetime }, setKeyLifetime),
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
   'kv.increment': operationInNamespace(
-    { level: levelFor('keyExpiry'), isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
+    { isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
     (draft, { by, ttlMs, ...ref }) => {
       const { key, namespace } = ref
       const found = draft.tables.key(key, namespace)
@@ -76,23 +74,23 @@ export const kvOps = {
     },
   ),
   /** Replaces the time to live. The result is 1, or 0 if the key is absent or has expired. */
-  'kv.touch': operationInNamespace({ level: 5, isAnonymous: true, fields: { key: string, ttlMs: natural } }, (draft, op) => {
+  'kv.touch': operationInNamespace({ isAnonymous: true, fields: { key: string, ttlMs: natural } }, (draft, op) => {
     const found = draft.tables.key(op.key, op.namespace)
     const isLive = found !== undefined && !isExpired(found, draft)
     if (isLive) setKeyLifetime(draft, op)
     draft.result = Number(isLive)
   }),
   /** Deletes at most `count` expired keys, earliest first. */
-  'kv.expire': operation({ level: levelFor('keyExpiry'), isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
+  'kv.expire': operation({ isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
     let left = count
     for (const record of draft.tables.keyLifetimes.expiring()) {
       if (left-- === 0 || !isExpired(record, draft)) return
       draft.write(keyRow(record, undefined))
     }
   }),
-  'kv.put': operationInNamespace({ level: 1, isAnonymous: true, fields: put }, putKey),
+  'kv.put': operationInNamespace({ isAnonymous: true, fields: put }, putKey),
   /** Deleting a missing key succeeds. */
-  'kv.delete': operationInNamespace({ level: 1, isAnonymous: true, fields: { key: string } }, (draft, op) => {
+  'kv.delete': operationInNamespace({ isAnonymous: true, fields: { key: string } }, (draft, op) => {
     if (draft.tables.key(op.key, op.namespace) !== undefined) draft.write(keyRow(op, undefined))
   }),
 }

@@ -17,7 +17,7 @@ import {
   nameKey,
   ticketKey,
 } from '../../../../model/apps/lease.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
@@ -42,7 +42,7 @@ export const leaseOps = {
    * `leaseId(nonce, version)`.
    */
   'lease.open': operationInNamespace(
-    { level: 3, fields: { wallMs: number, nonce: string, node: string, epoch: natural, address: string, ttlMs: natural } },
+    { fields: { wallMs: number, nonce: string, node: string, epoch: natural, address: string, ttlMs: natural } },
     (draft, { nonce, node, epoch, address, ttlMs, wallMs, namespace }) => {
       // The directory's lock allows one process per node, so the earlier process is gone.
       for (const old of draft.tables.leases.ofNodeBefore(node, epoch)) endLease(draft, old, wallMs)
@@ -56,38 +56,31 @@ export const leaseOps = {
    * may be 0.
    */
   'lease.end': operationInNamespace(
-    { level: 3, fields: { wallMs: number, lease: string, reserveMs: optional(natural) } },
+    { fields: { wallMs: number, lease: string, reserveMs: optional(natural) } },
     (draft, { lease: id, reserveMs, wallMs, namespace }) => {
       const lease = draft.tables.leases.lease(id)
       if (lease === undefined && reserveMs) shortenReservation(draft, id, reserveMs)
       if (lease !== undefined && lease.namespace === namespace) endLease(draft, lease, wallMs, expiryOf(lease, reserveMs))
     },
-    ({ reserveMs }) => (reserveMs === undefined ? undefined : { what: 'reserveMs', level: levelFor('handBack') }),
   ),
   /**
    * Records that the holder is finishing `work`, a queue worker's id or a schedule's ticket, before it stops. Also drops earlier
    * announcements whose work has ended.
    */
-  'lease.stopping': operationInNamespace(
-    { level: levelFor('handBack'), fields: { lease: string, work: string } },
-    (draft, op) => {
-      const lease = leaseOf(draft, op.lease, op.namespace)
-      const running = unfinishedWork(draft.tables, lease.id)
-      const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
-      draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
-    },
-  ),
+  'lease.stopping': operationInNamespace({ fields: { lease: string, work: string } }, (draft, op) => {
+    const lease = leaseOf(draft, op.lease, op.namespace)
+    const running = unfinishedWork(draft.tables, lease.id)
+    const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
+    draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
+  }),
   /** A delayed request never undoes a later state. */
-  'lease.lastWork': operationInNamespace(
-    { level: levelFor('lastWork'), fields: { lease: string, state: oneOf(...lastWorkStates) } },
-    (draft, op) => {
-      const lease = leaseOf(draft, op.lease, op.namespace)
-      const isLater = lastWorkStates.indexOf(op.state) >= lastWorkStates.indexOf(lease.lastWork ?? op.state)
-      if (isLater) draft.write({ kind: 'lease', key: lease.id, record: { ...lease, lastWork: op.state } })
-    },
-  ),
+  'lease.lastWork': operationInNamespace({ fields: { lease: string, state: oneOf(...lastWorkStates) } }, (draft, op) => {
+    const lease = leaseOf(draft, op.lease, op.namespace)
+    const isLater = lastWorkStates.indexOf(op.state) >= lastWorkStates.indexOf(lease.lastWork ?? op.state)
+    if (isLater) draft.write({ kind: 'lease', key: lease.id, record: { ...lease, lastWork: op.state } })
+  }),
   /** Records the task in which the holder runs. Ignores a task of another cluster or namespace. */
-  'lease.task': operationInNamespace({ level: levelFor('idleWorkers'), fields: { lease: string, task: string } }, (draft, op) => {
+  'lease.task': operationInNamespace({ fields: { lease: string, task: string } }, (draft, op) => {
     const lease = leaseOf(draft, op.lease, op.namespace)
     const service = draft.tables.service(op.task.split('.')[0] ?? '')
     if (service !== undefined && service.namespace === lease.namespace)
@@ -96,7 +89,6 @@ export const leaseOps = {
   /** With `ifFree`, a claim that would have to wait is refused. */
   'claim.ask': operationInNamespace(
     {
-      level: 3,
       fields: {
         wallMs: number,
         ticket: string,
@@ -139,7 +131,7 @@ export const leaseOps = {
     },
   ),
   /** Dropping a missing claim succeeds. */
-  'claim.drop': operationInNamespace({ level: 3, fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
+  'claim.drop': operationInNamespace({ fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
     const claim = draft.tables.leases.claim(ticketKey(op))
     if (claim === undefined) return
     draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })

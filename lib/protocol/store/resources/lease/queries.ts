@@ -5,13 +5,7 @@
 
 import { nameKey } from '../../../../model/apps/lease.js'
 import { workerOf } from '../../../../model/apps/queue.js'
-import { supports } from '../../../../model/capabilities.js'
 import type { StoreView } from '../../view.js'
-
-/** Whether the cluster's feature level lets a stopping process announce its stop and hand back its unfinished work. */
-export function hasHandBack(view: Pick<StoreView, 'cluster'>): boolean {
-  return supports(view.cluster, 'handBack')
-}
 
 /**
  * The work in progress under this lease: the ids of queue workers that hold jobs, and the tickets (claim ids) of cron schedules

@@ -28,7 +28,7 @@ export const runOps = {
    * `started` ranges record the times that were started.
    */
   'run.start': operationInNamespace(
-    { level: 3, fields: { wallMs: number, ticket: string, forMs: natural } },
+    { fields: { wallMs: number, ticket: string, forMs: natural } },
     (draft, { ticket, forMs, wallMs, namespace }) => {
       const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim?.kind !== 'schedule' || claim.fence === undefined) return
@@ -39,7 +39,7 @@ export const runOps = {
     },
   ),
   /** Requests a run outside the schedule. An earlier request that still waits keeps its time. */
-  'run.request': operationInNamespace({ level: 5, fields: { wallMs: number, name: string } }, (draft, op) => {
+  'run.request': operationInNamespace({ fields: { wallMs: number, name: string } }, (draft, op) => {
     const [holder] = draft.tables.leases.queue(nameKey(op))
     if (holder?.kind !== 'schedule') {
       const message = `schedule ${op.name}: no process offers a schedule with this name; see skein duty ls`
@@ -48,14 +48,14 @@ export const runOps = {
     write(draft, { requestedMs: Math.floor(op.wallMs), ...dutyOf(draft, holder) })
   }),
   /** Starts the requested run. `started` stays, so that a scheduled time in the same millisecond still runs. */
-  'run.take': operationInNamespace({ level: 5, fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
+  'run.take': operationInNamespace({ fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
     const claim = draft.tables.leases.claim(ticketKey(op))
     if (claim?.kind !== 'schedule' || claim.fence === undefined) return
     const { requestedMs, ...duty } = dutyOf(draft, claim)
     if (requestedMs !== undefined) write(draft, withRun(duty, { ...newRun(draft, claim, wallMs), forMs: requestedMs }))
   }),
   'run.end': operationInNamespace(
-    { level: 3, fields: { wallMs: number, ticket: string, fence: natural, error: optional(string) } },
+    { fields: { wallMs: number, ticket: string, fence: natural, error: optional(string) } },
     (draft, { ticket, fence, error, wallMs, namespace }) => {
       const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim === undefined || claim.kind === 'lock') return
@@ -68,7 +68,7 @@ export const runOps = {
    * since.
    */
   'run.skip': operationInNamespace(
-    { level: 5, fields: { wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') } },
+    { fields: { wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') } },
     (draft, { ticket, fromMs, toMs, why, wallMs, namespace }) => {
       const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim?.kind !== 'schedule' || claim.fence === undefined) return
@@ -83,7 +83,7 @@ export const runOps = {
   ),
   /** Marks a run as successful that returned after its claim had ended. */
   'run.succeed': operationInNamespace(
-    { level: 5, fields: { wallMs: number, name: string, ticket: string, fence: natural } },
+    { fields: { wallMs: number, name: string, ticket: string, fence: natural } },
     (draft, { name, ticket, fence, wallMs, namespace }) => {
       const duty = draft.tables.leases.duty(keyIn(namespace, name))
       if (duty?.kind !== 'schedule') return

@@ -17,13 +17,12 @@ import {
   tailBytesMax,
   tenantOf,
 } from '../../../../model/apps/machine.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
-import { type LevelRequirement, type OpsOf, operation } from '../../operation.js'
+import { type OpsOf, operation } from '../../operation.js'
 import type { StoreView } from '../../view.js'
 import { checkTenantCapacity } from '../namespace/capacity.js'
-import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { checkNamespace } from '../namespace/queries.js'
 import { type CommandPage, pageKey, pieceKey } from './tables.js'
 
 /** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
@@ -39,60 +38,51 @@ const version = optional(natural)
  */
 export const machineOps = {
   /** Creates the record unless it exists. */
-  'machine.open': operation(
-    { level: levelFor('stateMachines'), fields: { name: string, version } },
-    (draft, { name, version: own }) => {
-      const { tables, version } = draft
-      if (tables.machines.get(name) !== undefined) return
-      const [namespace, { counts }] = [tenantOf(name), tables.machines]
-      const size = counts.of(namespace) + 1
-      checkNamespace(tables, namespace)
-      if (namespace !== undefined)
-        checkTenantCapacity(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
-      else if (size > machinesMax) {
-        const message = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
-        throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'machines', size, limit: machinesMax })
-      }
-      const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
-      write(draft, {
-        name,
-        id: version,
-        lastIndex: version,
-        checkpoint: undefined,
-        pending: undefined,
-        ...tail,
-        ...inNamespace(namespace),
-        ...versioned(own),
-      })
-    },
-    needOfVersion,
-  ),
+  'machine.open': operation({ fields: { name: string, version } }, (draft, { name, version: own }) => {
+    const { tables, version } = draft
+    if (tables.machines.get(name) !== undefined) return
+    const [namespace, { counts }] = [tenantOf(name), tables.machines]
+    const size = counts.of(namespace) + 1
+    checkNamespace(tables, namespace)
+    if (namespace !== undefined)
+      checkTenantCapacity(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
+    else if (size > machinesMax) {
+      const message = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
+      throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'machines', size, limit: machinesMax })
+    }
+    const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
+    write(draft, {
+      name,
+      id: version,
+      lastIndex: version,
+      checkpoint: undefined,
+      pending: undefined,
+      ...tail,
+      ...inNamespace(namespace),
+      ...versioned(own),
+    })
+  }),
   /** Appends a command to the tail. The outcome's `result` is the machine's id. */
-  'machine.append': operation(
-    { level: levelFor('stateMachines'), fields: { name: string, data: bytes, version } },
-    (draft, { name, data, version }) => {
-      const machine = machineOf(draft, name)
-      if (machine.lastIndex === draft.version) throw machineNotReady(name, 'a log entry holds only one of its commands')
-      if ((version ?? 0) > (machine.version ?? 0))
-        throw machineNotReady(name, 'it has just returned to an older version; send a new request')
-      const rejection = fullTailRejection(machine, data)
-      if (rejection !== undefined) throw rejection
-      checkCapacityForCommand(draft.tables, name, data)
-      const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
-      const last = draft.tables.machines.page(name, machine.endPage - 1)
-      const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
-      const endPage = fits ? machine.endPage : machine.endPage + 1
-      draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
-      const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
-      write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
-      draft.result = machine.id
-    },
-    needOfVersion,
-  ),
+  'machine.append': operation({ fields: { name: string, data: bytes, version } }, (draft, { name, data, version }) => {
+    const machine = machineOf(draft, name)
+    if (machine.lastIndex === draft.version) throw machineNotReady(name, 'a log entry holds only one of its commands')
+    if ((version ?? 0) > (machine.version ?? 0))
+      throw machineNotReady(name, 'it has just returned to an older version; send a new request')
+    const rejection = fullTailRejection(machine, data)
+    if (rejection !== undefined) throw rejection
+    checkCapacityForCommand(draft.tables, name, data)
+    const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
+    const last = draft.tables.machines.page(name, machine.endPage - 1)
+    const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
+    const endPage = fits ? machine.endPage : machine.endPage + 1
+    draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
+    const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
+    write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
+    draft.result = machine.id
+  }),
   /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
   'machine.piece': operation(
     {
-      level: levelFor('stateMachines'),
       fields: { name: string, checkpoint: string, index: natural, number: natural, data: bytes },
     },
     (draft, { name, checkpoint: id, index, number, data }) => {
@@ -112,7 +102,7 @@ export const machineOps = {
   ),
   /** Switches to the pending checkpoint, and drops the commands that it includes. */
   'machine.switch': operation(
-    { level: levelFor('stateMachines'), fields: { name: string, checkpoint: string, pieces: natural, version } },
+    { fields: { name: string, checkpoint: string, pieces: natural, version } },
     (draft, { name, checkpoint: id, pieces, version }) => {
       const machine = machineOf(draft, name)
       const { pending } = machine
@@ -124,33 +114,28 @@ export const machineOps = {
       const checkpoint = { ...pending, ...versioned(version) }
       write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint, pending: undefined })
     },
-    needOfVersion,
   ),
   /** Lets another version apply the next commands; 0 is code without one. Refused unless the tail is empty. */
-  'machine.version': operation(
-    { level: 5, fields: { name: string, version: natural } },
-    (draft, { name, version }) => {
-      const { version: was = 0, ...machine } = machineOf(draft, name)
-      if (version === was) return
-      if (machine.tailCommands > 0) throw machineNotReady(name, 'its version changes only directly after a checkpoint')
-      if (version < (machine.checkpoint?.version ?? 0)) throw machineNotReady(name, 'a newer version has written its state')
-      write(draft, { ...machine, ...versioned(version) })
-    },
-    needOfVersion,
-  ),
+  'machine.version': operation({ fields: { name: string, version: natural } }, (draft, { name, version }) => {
+    const { version: was = 0, ...machine } = machineOf(draft, name)
+    if (version === was) return
+    if (machine.tailCommands > 0) throw machineNotReady(name, 'its version changes only directly after a checkpoint')
+    if (version < (machine.checkpoint?.version ?? 0)) throw machineNotReady(name, 'a newer version has written its state')
+    write(draft, { ...machine, ...versioned(version) })
+  }),
   /**
    * Stores a digest of the results of a range of commands, against which an instance checks its replay. Ignores one that is older
    * than the stored digest, or that belongs to a removed machine of this name.
    */
   'machine.digest': operation(
-    { level: 5, fields: { name: string, digest: object({ from: natural, to: natural, value: natural, by: string }) } },
+    { fields: { name: string, digest: object({ from: natural, to: natural, value: natural, by: string }) } },
     (draft, { name, digest }) => {
       const machine = machineOf(draft, name)
       if (digest.from >= machine.id && digest.to <= machine.lastIndex && digest.to >= (machine.digest?.to ?? 0))
         write(draft, { ...machine, digest })
     },
   ),
-  'machine.remove': operation({ level: levelFor('stateMachines'), fields: { name: string } }, (draft, { name }) => {
+  'machine.remove': operation({ fields: { name: string } }, (draft, { name }) => {
     const machine = machineOf(draft, name)
     dropPieces(draft, name, machine.checkpoint)
     dropPieces(draft, name, machine.pending)
@@ -227,12 +212,6 @@ function machineNotReady(name: string, message: string): SkeinError<'ERR_SKEIN_P
     what: 'machine',
     reason: 'machine-not-ready',
   })
-}
-
-function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): LevelRequirement | undefined {
-  return version === undefined
-    ? needOfNamespace({ ...inNamespace(tenantOf(name)) })
-    : { what: `codec.version of machine ${plainName(name)}`, level: levelFor('machineDigests') }
 }
 
 export type MachineOp = OpsOf<typeof machineOps>

@@ -6,11 +6,11 @@
 import { object, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { FieldsOf, OperationTraits, ReaderShape, StoreOperation } from '../../operation.js'
-import { checkNamespace, needOfNamespace } from './queries.js'
+import { checkNamespace } from './queries.js'
 
 /**
  * Like `operation`: `fields` validates the operation, `apply` changes the tables, and `needs` gives the feature level that its
- * newer fields require of all managers. With a namespace, the operation needs feature level 5, and is refused if the namespace is
+ * newer fields require of all managers. With a namespace, the operation is refused if that namespace is
  * missing or is being purged (emptied for removal).
  */
 export function operationInNamespace<S extends ReaderShape>(
@@ -27,6 +27,6 @@ export function operationInNamespace<S extends ReaderShape>(
         checkNamespace(draft.tables, op.namespace)
       apply(draft, op)
     },
-    needs: (op) => needs?.(op) ?? needOfNamespace(op),
+    needs,
   }
 }

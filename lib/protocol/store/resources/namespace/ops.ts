@@ -3,12 +3,11 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, natural, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { nameKey } from '../../../../model/apps/lease.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { defaultNamespace, namespacesMax } from '../../../../model/tenants/namespace.js'
 import { type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import { labelChange, mergeLabels } from '../../labels.js'
-import { type LevelRequirement, operation } from '../../operation.js'
+import { operation } from '../../operation.js'
 import type { StoreView } from '../../view.js'
 import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
@@ -25,34 +24,30 @@ const settings = optional(record(anything) as Reader<SettingsChange>)
 
 export const namespaceOps = {
   /** Also creates the namespace's network `default`, with the same id. */
-  'namespace.create': operation(
-    { level: 5, fields: { id: string, name: string, labels: record(string), settings } },
-    (draft, op) => {
-      const { id, name } = op
-      const { tables, atMs, version } = draft
-      if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
-        const state = tables.namespace(name)?.isPurging ? 'is still being removed; wait for that' : 'exists already; use it'
-        const message = `namespace ${name} ${state}, or choose another name`
-        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'namespace', name })
-      }
-      if (tables.namespaceCount() >= namespacesMax) {
-        const message = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
-        throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, {
-          what: 'namespaces',
-          size: namespacesMax + 1,
-          limit: namespacesMax,
-        })
-      }
-      const head = { id, createdAtMs: atMs, updatedAtMs: atMs, version }
-      draft.write({ kind: 'namespace', key: name, record: { ...head, name, labels: mergeLabels({}, op.labels) } })
-      draft.write({ kind: 'network', key: id, record: { ...head, name: defaultNetwork.name, labels: {}, namespace: name } })
-      changeSettings(draft, withSettings(findNamespace(tables, name), op.settings ?? {}))
-    },
-    needOfSettings,
-  ),
+  'namespace.create': operation({ fields: { id: string, name: string, labels: record(string), settings } }, (draft, op) => {
+    const { id, name } = op
+    const { tables, atMs, version } = draft
+    if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
+      const state = tables.namespace(name)?.isPurging ? 'is still being removed; wait for that' : 'exists already; use it'
+      const message = `namespace ${name} ${state}, or choose another name`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'namespace', name })
+    }
+    if (tables.namespaceCount() >= namespacesMax) {
+      const message = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
+      throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, {
+        what: 'namespaces',
+        size: namespacesMax + 1,
+        limit: namespacesMax,
+      })
+    }
+    const head = { id, createdAtMs: atMs, updatedAtMs: atMs, version }
+    draft.write({ kind: 'namespace', key: name, record: { ...head, name, labels: mergeLabels({}, op.labels) } })
+    draft.write({ kind: 'network', key: id, record: { ...head, name: defaultNetwork.name, labels: {}, namespace: name } })
+    changeSettings(draft, withSettings(findNamespace(tables, name), op.settings ?? {}))
+  }),
   /** A null value removes a label. */
   'namespace.update': operation(
-    { level: 5, fields: { name: string, labels: record(labelChange), settings, ifVersion: optional(natural) } },
+    { fields: { name: string, labels: record(labelChange), settings, ifVersion: optional(natural) } },
     (draft, op) => {
       const was = findNamespace(draft.tables, op.name)
       if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
@@ -62,13 +57,12 @@ export const namespaceOps = {
       const record = { ...was, labels: mergeLabels(was.labels, op.labels), updatedAtMs: draft.atMs, version: draft.version }
       changeSettings(draft, withSettings(record, op.settings ?? {}))
     },
-    needOfSettings,
   ),
   /**
    * Revokes the namespace's access keys, and closes it to new objects. `features/namespaces/purge-controller` then deletes its
    * contents.
    */
-  'namespace.purge': operation({ level: levelFor('purges'), fields: { name: string } }, (draft, { name }) => {
+  'namespace.purge': operation({ fields: { name: string } }, (draft, { name }) => {
     const was = findNamespace(draft.tables, name)
     if (was.isPurging) return
     for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
@@ -79,7 +73,7 @@ export const namespaceOps = {
     })
   }),
   /** Refused while the namespace holds anything. A later namespace of the same name must inherit nothing. */
-  'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
+  'namespace.remove': operation({ fields: { name: string } }, (draft, { name }) => {
     const { id } = findNamespace(draft.tables, name)
     rejectContents(draft.tables, name)
     forgetBlobsIn(draft, name)
@@ -96,14 +90,6 @@ export const namespaceOps = {
     draft.write({ kind: 'network', key: id, record: undefined })
     draft.write({ kind: 'namespace', key: name, record: undefined })
   }),
-}
-
-/** The feature level needed for the settings that are newer than the operations. */
-function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): LevelRequirement | undefined {
-  if (settings?.quota?.routedNetworks !== undefined)
-    return { what: 'the quota routedNetworks', level: levelFor('routedNetworks') }
-  if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: levelFor('blockMetadata') }
-  return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: levelFor('disks') }
 }
 
 function rejectContents(view: StoreView, name: string): void {

@@ -6,14 +6,12 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { nameKey } from '../../../../model/apps/lease.js'
 import { plainName } from '../../../../model/apps/machine.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { loginScopeOf } from '../../../../model/data/image.js'
 import { unscopedData } from '../../../../model/data/volume.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
-import { defaultNamespace, type InNamespace, type Namespace, type Visibility } from '../../../../model/tenants/namespace.js'
+import { defaultNamespace, type Namespace, type Visibility } from '../../../../model/tenants/namespace.js'
 import type { Scoped } from '../../../../model/tenants/scope.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
-import type { LevelRequirement } from '../../operation.js'
 import type { StoreView } from '../../view.js'
 import { copiesInNamespace } from '../transfer/queries.js'
 import { namespaceOfData } from '../volume/queries.js'
@@ -46,11 +44,6 @@ export function scopedIn(view: Pick<StoreView, 'namespace'>, namespace: string |
 /** The names of the namespaces that a list covers: `default` first, then in order. */
 export function namespacesSeen(view: Pick<StoreView, 'namespaces'>, { namespace, seesAll }: Visibility): readonly string[] {
   return seesAll ? [defaultNamespace, ...Array.from(view.namespaces(), ({ name }) => name)] : [namespace]
-}
-
-/** The feature level that an operation needs if it names a namespace. */
-export function needOfNamespace({ namespace }: InNamespace): LevelRequirement | undefined {
-  return namespace === undefined ? undefined : { what: `namespace ${namespace}`, level: levelFor('namespaces') }
 }
 
 export const stillStopping = 'removed services whose tasks still stop'

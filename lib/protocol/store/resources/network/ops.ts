@@ -5,8 +5,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
-import { needOfNote } from '../../../../model/object-note.js'
 import { networkViolations, rejectViolations } from '../../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import {
@@ -17,10 +15,10 @@ import {
   networksOfClusterMax,
 } from '../../../../model/traffic/network.js'
 import { mergeLabels } from '../../labels.js'
-import { type LevelRequirement, operation } from '../../operation.js'
+import { operation } from '../../operation.js'
 import { rejectInUse, throwNotFound } from '../../users.js'
 import type { StoreView } from '../../view.js'
-import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { withdrawNetwork } from '../routed/ops.js'
 import { rangesOfNetworks, rejectOverlap } from '../routed/subnets.js'
@@ -29,7 +27,6 @@ import { rangesOfNetworks, rejectOverlap } from '../routed/subnets.js'
 export const networkOps = {
   'network.create': operation(
     {
-      level: 1,
       fields: {
         id: string,
         name: string,
@@ -77,10 +74,9 @@ export const networkOps = {
       }
       draft.write({ kind: 'network', key: id, record })
     },
-    (op) => needOfRouting(op) ?? needOfNamespace(op) ?? needOfNote(op) ?? needOfEngine(op),
   ),
   /** Refused while a service's spec uses the network. */
-  'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+  'network.remove': operation({ fields: { id: string } }, (draft, { id }) => {
     const network = draft.tables.network(id) ?? throwNotFound('network', id)
     if (network.name === defaultNetwork.name) {
       const message = 'network default cannot be removed: services that name no network belong to it'
@@ -98,12 +94,4 @@ export function rejectTakenName(view: StoreView, name: string, namespace: string
   if (view.networkByName(name, namespace) === undefined) return
   const message = `network ${name} exists already; use it, or choose another name`
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'network', name })
-}
-
-function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): LevelRequirement | undefined {
-  return engine && { what: 'network.create', level: levelFor('containers') }
-}
-
-function needOfRouting({ routedSubnet }: { readonly routedSubnet?: string }): LevelRequirement | undefined {
-  return routedSubnet === undefined ? undefined : { what: 'a routed network', level: levelFor('routedNetworks') }
 }

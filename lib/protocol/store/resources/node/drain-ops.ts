@@ -4,7 +4,6 @@
  */
 
 import { array, boolean, natural, number, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { stoppedNamesMax } from '../../../../model/tasks/rollout.js'
 import { operation } from '../../operation.js'
 
@@ -14,7 +13,7 @@ export const drainOps = {
    * keep running until then.
    */
   'node.drain': operation(
-    { level: 3, fields: { id: string, timeoutMs: natural, isHolding: boolean } },
+    { fields: { id: string, timeoutMs: natural, isHolding: boolean } },
     (draft, { id, timeoutMs, isHolding }) => {
       const node = draft.tables.node(id)
       if (node?.availability !== 'drain') return
@@ -27,7 +26,7 @@ export const drainOps = {
    * Skips a drain that was ended or given more time after the operation was planned.
    */
   'node.drained': operation(
-    { level: 3, fields: { id: string, untilMs: number, stopped: array(string), isExpired: boolean } },
+    { fields: { id: string, untilMs: number, stopped: array(string), isExpired: boolean } },
     (draft, { id, untilMs, stopped: more, isExpired }) => {
       const node = draft.tables.node(id)
       if (node?.drain?.untilMs !== untilMs) return
@@ -36,13 +35,10 @@ export const drainOps = {
     },
   ),
   /** Sets or clears `Node.shutdownAtMs`. Skips a node that was removed meanwhile. */
-  'node.shutdown': operation(
-    { level: levelFor('shutdownDrains'), fields: { id: string, isShuttingDown: boolean } },
-    (draft, { id, isShuttingDown }) => {
-      const node = draft.tables.node(id)
-      if (node === undefined || (node.shutdownAtMs !== undefined) === isShuttingDown) return
-      const { shutdownAtMs: _, ...rest } = node
-      draft.write({ kind: 'node', key: id, record: isShuttingDown ? { ...rest, shutdownAtMs: draft.atMs } : rest })
-    },
-  ),
+  'node.shutdown': operation({ fields: { id: string, isShuttingDown: boolean } }, (draft, { id, isShuttingDown }) => {
+    const node = draft.tables.node(id)
+    if (node === undefined || (node.shutdownAtMs !== undefined) === isShuttingDown) return
+    const { shutdownAtMs: _, ...rest } = node
+    draft.write({ kind: 'node', key: id, record: isShuttingDown ? { ...rest, shutdownAtMs: draft.atMs } : rest })
+  }),
 }

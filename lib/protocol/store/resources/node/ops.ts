@@ -17,7 +17,6 @@ import {
   string,
   transform,
 } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { isNodeRejected } from '../../../../model/cluster.js'
 import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
 import { orphanText } from '../../../../model/legacy-text/tasks.js'
@@ -52,7 +51,6 @@ const raftId: Reader<number | undefined> = (value, path) =>
 export const nodeOps = {
   'node.create': operation(
     {
-      level: 1,
       readsWallClock: true,
       fields: {
         id: string,
@@ -123,7 +121,6 @@ export const nodeOps = {
   /** Changes made by an operator or by the node itself. Absent fields keep their values. */
   'node.update': operation(
     {
-      level: 1,
       fields: {
         id: string,
         availability: optional(availability),
@@ -168,14 +165,14 @@ export const nodeOps = {
    * operator's update.
    */
   'node.certify': operation(
-    { level: 1, fields: { id: string, key: string, root: string, notAfterMs: natural, before: optional(string) } },
+    { fields: { id: string, key: string, root: string, notAfterMs: natural, before: optional(string) } },
     (draft, { id, key, root, notAfterMs, before }) => {
       const was = nodeOf(draft, id)
       draft.write({ kind: 'node', key: id, record: { ...was, certificate: { key, root, notAfterMs, before } } })
     },
   ) as StoreOperation<{ readonly id: string } & NodeCertificate>,
   /** The node authenticated with this key. If this is its latest key, the previous key becomes invalid. */
-  'node.seen': operation({ level: 1, fields: { id: string, key: string } }, (draft, { id, key }) => {
+  'node.seen': operation({ fields: { id: string, key: string } }, (draft, { id, key }) => {
     const was = draft.tables.node(id)
     if (was?.certificate?.key !== key) return // the node has renewed again or was removed
     draft.write({ kind: 'node', key: id, record: { ...was, certificate: { ...was.certificate, before: undefined } } })
@@ -183,7 +180,6 @@ export const nodeOps = {
   /** Observed by the leader. Skips a node that was removed after the report was made. */
   'node.status': operation(
     {
-      level: 1,
       fields: {
         id: string,
         state: oneOf(...nodeStates),
@@ -205,19 +201,16 @@ export const nodeOps = {
     },
   ),
   /** Records whether the node's disk has stopped accepting writes. Skips a node that was removed meanwhile. */
-  'node.stalled': operation(
-    { level: levelFor('stalledDisks'), fields: { id: string, isStalled: boolean } },
-    (draft, { id, isStalled }) => {
-      const was = draft.tables.node(id)
-      if (was === undefined) return
-      const { isStalled: _, ...rest } = was
-      draft.write({ kind: 'node', key: id, record: isStalled ? { ...rest, isStalled } : rest })
-    },
-  ),
+  'node.stalled': operation({ fields: { id: string, isStalled: boolean } }, (draft, { id, isStalled }) => {
+    const was = draft.tables.node(id)
+    if (was === undefined) return
+    const { isStalled: _, ...rest } = was
+    draft.write({ kind: 'node', key: id, record: isStalled ? { ...rest, isStalled } : rest })
+  }),
   /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
-  'node.remove': operation({ level: 1, fields: { id: string } }, removeNode),
+  'node.remove': operation({ fields: { id: string } }, removeNode),
   /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */
-  'nodes.forget': operation({ level: 1, readsWallClock: true, fields: { nodes: array(string) } }, (draft, { nodes }) => {
+  'nodes.forget': operation({ readsWallClock: true, fields: { nodes: array(string) } }, (draft, { nodes }) => {
     const known = Array.from(new Set(nodes), (id) => draft.tables.node(id))
     const gone = known.filter((node) => node !== undefined).filter(isDownEphemeralWorker)
     for (const node of gone) dropNode(draft, node, orphanText.gone(node.name))
@@ -319,7 +312,7 @@ function availabilityBy(by: string, was: Node, availability: Availability): Pick
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'worker', verb: 'control.nodes.availability' })
 }
 
-function removeNode(draft: StoreDraft, { id }: { readonly id: string }): void {
+export function removeNode(draft: StoreDraft, { id }: { readonly id: string }): void {
   const node = nodeOf(draft, id)
   const { cluster } = draft.tables
   if (cluster === undefined)

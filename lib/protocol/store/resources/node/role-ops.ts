@@ -6,18 +6,23 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, oneOf, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { ClusterRecord } from '../../../../model/cluster.js'
 import type { Node } from '../../../../model/nodes/node.js'
+import { processReportFields } from '../../../../model/nodes/voting.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { nodeOf } from './ops.js'
+import { nodeOf, removeNode } from './ops.js'
+
+/** A manager that was forgotten before this many others is refused like a removed one. */
+const forgottenMax = 1_000
 
 export const roleOps = {
   /**
    * Sets the node's desired role. The request may be repeated, or withdrawn before it takes effect.
    * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION when demoting the last manager
    */
-  'node.desire': operation({ level: 1, fields: { id: string, role: oneOf('manager', 'worker') } }, (draft, { id, role }) => {
+  'node.desire': operation({ fields: { id: string, role: oneOf('manager', 'worker') } }, (draft, { id, role }) => {
     const was = nodeOf(draft, id)
     const becoming = role === was.role ? undefined : role
     if (becoming === was.becoming) return
@@ -33,7 +38,7 @@ export const roleOps = {
    * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION if the change was withdrawn or is already complete
    */
   'node.become': operation(
-    { level: 1, fields: { id: string, role: oneOf('manager', 'worker'), raftId: natural } },
+    { fields: { id: string, role: oneOf('manager', 'worker'), raftId: natural } },
     (draft, { id, role, raftId }) => {
       const was = nodeOf(draft, id)
       const { removedRaftIds, demotedNodes } = clusterOf(draft)
@@ -54,11 +59,29 @@ export const roleOps = {
   /**
    * Records that a manager has begun to stop, so that it gets no vote until it restarts. Skips a node that was removed meanwhile.
    */
-  'node.stopping': operation({ level: 7, fields: { id: string, isStopping: boolean } }, (draft, { id, isStopping }) => {
+  'node.stopping': operation({ fields: { id: string, isStopping: boolean } }, (draft, { id, isStopping }) => {
     const was = draft.tables.node(id)
     if (was === undefined || (was.isStopping === true) === isStopping) return
     const { isStopping: _, ...rest } = was
     draft.write({ kind: 'node', key: id, record: isStopping ? { ...rest, isStopping } : rest })
+  }),
+  /** Records when a manager's process started, which decides who votes. Skips a node that was removed meanwhile. */
+  'manager.process': operation(
+    { level: levelFor('movingVotes'), fields: { id: string, ...processReportFields } },
+    (draft, { id, instance, managers, ageMs, readyForMs }) => {
+      const was = draft.tables.node(id)
+      if (was === undefined) return
+      // A repeated report must not change the order of the managers.
+      const startedAtMs = was.process?.instance === instance ? was.process.startedAtMs : draft.atMs - ageMs
+      const process = { instance, managers, startedAtMs, ...(readyForMs !== undefined && { readyAtMs: draft.atMs - readyForMs }) }
+      draft.write({ kind: 'node', key: id, record: { ...was, process } })
+    },
+  ),
+  /** Removes a manager that has stayed away, unless it has returned meanwhile. */
+  'manager.forget': operation({ level: levelFor('movingVotes'), fields: { id: string } }, (draft, { id }) => {
+    if (draft.tables.node(id)?.state !== 'down') return
+    removeNode(draft, { id })
+    changeCluster(draft, { forgottenNodes: [...(clusterOf(draft).forgottenNodes ?? []), id].slice(-forgottenMax) })
   }),
 }
 

@@ -60,6 +60,7 @@ export const nodes = defineResource({
   },
   open() {
     const table = new NamedTable<Node>(({ name }) => name)
+    const managers = new Map<string, Node>()
     let sizeBytes = 0
     return {
       tables: {
@@ -67,6 +68,8 @@ export const nodes = defineResource({
           get: (id) => table.get(id),
           put(id, record) {
             sizeBytes += nodeBytes(record) - nodeBytes(table.get(id))
+            if (record?.role === 'manager') managers.set(id, record)
+            else managers.delete(id)
             table.put(id, record)
           },
           rows: (kind) => table.rows(kind),
@@ -77,6 +80,7 @@ export const nodes = defineResource({
         nodeByName: (name: string) => table.byName(name),
         nodes: () => table.values(),
         nodeCount: () => table.size,
+        managerNodes: (): Iterable<Node> => managers.values(),
         /** The approximate encoded size of all nodes' names, addresses, labels and descriptions. */
         get nodesBytes() {
           return sizeBytes

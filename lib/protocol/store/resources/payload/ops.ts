@@ -7,14 +7,13 @@ import { SkeinError } from '../../../../base/errors.js'
 import { bytes, optional, record, string } from '../../../../base/wire/decode.js'
 import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../../model/data/payload.js'
 import { checkSealed } from '../../../../model/data/secret.js'
-import { needOfNote } from '../../../../model/object-note.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
 import { rejectInUse, throwNotFound } from '../../users.js'
 import { labelBytes } from '../namespace/demand.js'
-import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { reclaimPayloads } from './reclaim.js'
 
@@ -24,39 +23,31 @@ const optionals = { namespace: optional(string), note: optional(string) }
 /** The `needOf…` functions raise an operation's `level` if a newer field is used. */
 export const payloadOps = {
   /** The leader encrypted the value for this id, so the log never holds the plaintext. */
-  'secret.create': operation(
-    { level: 1, fields: { ...named, sealed: bytes, ...optionals } },
-    (draft, op) => {
-      const { id, name, labels, ...rest } = newHead(draft, 'secret', op, op.sealed)
-      draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...rest } })
-    },
-    (op) => needOfNamespace(op) ?? needOfNote(op),
-  ),
+  'secret.create': operation({ fields: { ...named, sealed: bytes, ...optionals } }, (draft, op) => {
+    const { id, name, labels, ...rest } = newHead(draft, 'secret', op, op.sealed)
+    draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...rest } })
+  }),
   /** Only labels may change. A null value removes a label. */
-  'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
+  'secret.update': operation({ fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
     const was = draft.tables.secret(id) ?? throwNotFound('secret', id)
     draft.write({ kind: 'secret', key: id, record: relabelled(draft, 'secret', was, labels) })
   }),
   /** Refused while a service's spec uses the secret. */
-  'secret.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+  'secret.remove': operation({ fields: { id: string } }, (draft, { id }) => {
     rejectInUse(draft.tables, 'secret', draft.tables.secret(id) ?? throwNotFound('secret', id))
     draft.write({ kind: 'secret', key: id, record: undefined })
   }),
-  'config.create': operation(
-    { level: 1, fields: { ...named, data: bytes, ...optionals } },
-    (draft, op) => {
-      const { id, name, labels, ...rest } = newHead(draft, 'config', op, op.data)
-      draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...rest } })
-    },
-    (op) => needOfNamespace(op) ?? needOfNote(op),
-  ),
+  'config.create': operation({ fields: { ...named, data: bytes, ...optionals } }, (draft, op) => {
+    const { id, name, labels, ...rest } = newHead(draft, 'config', op, op.data)
+    draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...rest } })
+  }),
   /** Only labels may change. A null value removes a label. */
-  'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
+  'config.update': operation({ fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
     const was = draft.tables.config(id) ?? throwNotFound('config', id)
     draft.write({ kind: 'config', key: id, record: relabelled(draft, 'config', was, labels) })
   }),
   /** Refused while a service's spec uses the config. */
-  'config.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+  'config.remove': operation({ fields: { id: string } }, (draft, { id }) => {
     rejectInUse(draft.tables, 'config', draft.tables.config(id) ?? throwNotFound('config', id))
     draft.write({ kind: 'config', key: id, record: undefined })
   }),

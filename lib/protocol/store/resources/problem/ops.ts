@@ -5,7 +5,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, number, object, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { webhookId } from '../../../../model/problem.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
@@ -20,14 +19,11 @@ export const problemOps = {
    * `sealed` is the encrypted URL and secret, and `receiver` is an id that changes with the URL. A new receiver starts without
    * notices, so it is sent all active alerts.
    */
-  'webhook.set': operation(
-    { level: levelFor('webhooks'), fields: { receiver: string, sealed: bytes } },
-    (draft, { receiver, sealed }) => {
-      if (draft.tables.webhook()?.receiver !== receiver) forgetNotices(draft)
-      draft.write({ kind: 'webhook', key: webhookId, record: { id: webhookId, receiver, sealed, updatedAtMs: draft.atMs } })
-    },
-  ),
-  'webhook.remove': operation({ level: levelFor('webhooks'), fields: {} }, (draft) => {
+  'webhook.set': operation({ fields: { receiver: string, sealed: bytes } }, (draft, { receiver, sealed }) => {
+    if (draft.tables.webhook()?.receiver !== receiver) forgetNotices(draft)
+    draft.write({ kind: 'webhook', key: webhookId, record: { id: webhookId, receiver, sealed, updatedAtMs: draft.atMs } })
+  }),
+  'webhook.remove': operation({ fields: {} }, (draft) => {
     if (draft.tables.webhook() === undefined) throw noWebhook()
     forgetNotices(draft)
     draft.write({ kind: 'webhook', key: webhookId, record: undefined })
@@ -37,7 +33,7 @@ export const problemOps = {
    * since.
    */
   'webhook.delivered': operation(
-    { level: 5, isAnonymous: true, fields: { receiver: string, began: array(notice), ended: array(string) } },
+    { isAnonymous: true, fields: { receiver: string, began: array(notice), ended: array(string) } },
     (draft, { receiver, began, ended }) => {
       if (draft.tables.webhook()?.receiver !== receiver) return
       for (const { namespace, ...fields } of began)
@@ -45,7 +41,7 @@ export const problemOps = {
       for (const id of ended) draft.write({ kind: 'notice', key: id, record: undefined })
     },
   ),
-  'host.checked': operation({ level: 5, isAnonymous: true, fields: { node: string, findings: hostFindings } }, (draft, op) => {
+  'host.checked': operation({ isAnonymous: true, fields: { node: string, findings: hostFindings } }, (draft, op) => {
     const { tables, atMs } = draft
     const record = {
       node: op.node,

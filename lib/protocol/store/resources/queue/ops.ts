@@ -28,7 +28,6 @@ import {
   type NewJob,
   settingNames,
 } from '../../../../model/apps/queue.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -59,7 +58,6 @@ export const queueOps = {
    */
   'queue.add': operationInNamespace(
     {
-      level: levelFor('queues'),
       isAnonymous: true,
       fields: { queue: string, jobs: array(newJob), keys: optional(keyChanges), replace: optional(array(natural)) },
     },
@@ -81,11 +79,10 @@ export const queueOps = {
       writeQueue(draft, key, { ...was, nextSeq: seq, added: was.added + fresh.length })
       draft.result = was.nextSeq
     },
-    ({ replace }) => replace && { what: 'replace', level: levelFor('jobControl') },
   ),
   /** Skips finished jobs. `force` ends the holds too, also of jobs cancelled earlier. The result is the number of changed jobs. */
   'queue.cancel': operationInNamespace(
-    { level: levelFor('jobControl'), fields: { queue: string, ids: array(string), force: optional(boolean) } },
+    { fields: { queue: string, ids: array(string), force: optional(boolean) } },
     (draft, { queue, ids, force, namespace }) => {
       const key = keyIn(namespace, queue)
       const jobs = selectJobs(draft, key, jobStates, { ids, count: 0 }).filter(
@@ -99,23 +96,20 @@ export const queueOps = {
     },
   ),
   /** Ends the delays of jobs that are not reserved. A blocked job still waits for its group. The result is their number. */
-  'queue.promote': operationInNamespace(
-    { level: levelFor('handBack'), fields: { queue: string, ids: array(string) } },
-    (draft, { queue, ids, namespace }) => {
-      const jobs = selectJobs(draft, keyIn(namespace, queue), ['delayed', 'blocked'], { ids, count: 0 }).filter(
-        ({ state, atMs, tries }) => (state === 'delayed' ? tries.reservation === undefined : atMs > draft.atMs),
+  'queue.promote': operationInNamespace({ fields: { queue: string, ids: array(string) } }, (draft, { queue, ids, namespace }) => {
+    const jobs = selectJobs(draft, keyIn(namespace, queue), ['delayed', 'blocked'], { ids, count: 0 }).filter(
+      ({ state, atMs, tries }) => (state === 'delayed' ? tries.reservation === undefined : atMs > draft.atMs),
+    )
+    for (const job of jobs)
+      writeJob(
+        draft,
+        withJobState(job, job.state === 'delayed' ? 'waiting' : 'blocked', Math.min(job.atMs, draft.atMs), job.tries, job.hold),
       )
-      for (const job of jobs)
-        writeJob(
-          draft,
-          withJobState(job, job.state === 'delayed' ? 'waiting' : 'blocked', Math.min(job.atMs, draft.atMs), job.tries, job.hold),
-        )
-      draft.result = jobs.length
-    },
-  ),
+    draft.result = jobs.length
+  }),
   /** Null restores a setting's default. */
   'queue.configure': operationInNamespace(
-    { level: levelFor('queues'), fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
+    { fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
     (draft, { queue, isPaused, settings: change, namespace }) => {
       // `starts` lists the recent job starts, which only a rate limit needs.
       const { starts, ...was } = existingOrNewQueue(draft, queue, namespace)
@@ -128,28 +122,23 @@ export const queueOps = {
         ...(starts && 'rateMax' in settings && { starts }),
       })
     },
-    ({ settings }) =>
-      'rateMax' in settings || 'rateWindowMs' in settings ? { what: 'rateMax', level: levelFor('jobControl') } : undefined,
   ),
   /** Dead jobs start afresh, at the end of their groups. They keep their errors. The result is their number. */
-  'queue.retry': operationInNamespace(
-    { level: levelFor('queues'), fields: jobSelector },
-    (draft, { queue, namespace, ...which }) => {
-      const key = keyIn(namespace, queue)
-      const [was, jobs] = [draft.tables.queues.record(key), selectJobs(draft, key, ['dead'], which)]
-      draft.result = jobs.length
-      if (was === undefined) return
-      let seq = was.nextSeq
-      for (const job of jobs) {
-        const tries = { ...job.tries, failures: 0, losses: 0 }
-        writeJob(draft, withJobState({ ...job, seq: seq++ }, entryState(draft, key, job.group, draft.atMs), draft.atMs, tries))
-      }
-      writeQueue(draft, key, { ...was, nextSeq: seq })
-    },
-  ),
+  'queue.retry': operationInNamespace({ fields: jobSelector }, (draft, { queue, namespace, ...which }) => {
+    const key = keyIn(namespace, queue)
+    const [was, jobs] = [draft.tables.queues.record(key), selectJobs(draft, key, ['dead'], which)]
+    draft.result = jobs.length
+    if (was === undefined) return
+    let seq = was.nextSeq
+    for (const job of jobs) {
+      const tries = { ...job.tries, failures: 0, losses: 0 }
+      writeJob(draft, withJobState({ ...job, seq: seq++ }, entryState(draft, key, job.group, draft.atMs), draft.atMs, tries))
+    }
+    writeQueue(draft, key, { ...was, nextSeq: seq })
+  }),
   /** Never removes a job that a worker holds. The result is the number of removed jobs. */
   'queue.purge': operationInNamespace(
-    { level: levelFor('queues'), fields: { ...jobSelector, states: array(oneOf(...jobStates)) } },
+    { fields: { ...jobSelector, states: array(oneOf(...jobStates)) } },
     (draft, { queue, namespace, states, ...which }) => {
       const key = keyIn(namespace, queue)
       const jobs = selectJobs(draft, key, states, which).filter(({ hold }) => hold === undefined)
@@ -163,7 +152,7 @@ export const queueOps = {
    * retention.
    */
   'queue.tidy': operationInNamespace(
-    { level: levelFor('queues'), isAnonymous: true, fields: { queue: string, count: natural } },
+    { isAnonymous: true, fields: { queue: string, count: natural } },
     (draft, { queue, count, namespace }) => {
       const key = keyIn(namespace, queue)
       // End the revoked holds that came from a backup, which stores them without a lease.
@@ -176,7 +165,7 @@ export const queueOps = {
     },
   ),
   /** Stops waiting for the worker of an expired lease, and offers its reserved jobs to all workers. */
-  'queue.release': operation({ level: levelFor('handBack'), isAnonymous: true, fields: { lease: string } }, (draft, op) =>
+  'queue.release': operation({ isAnonymous: true, fields: { lease: string } }, (draft, op) =>
     releaseReservedJobs(draft, op.lease),
   ),
 }

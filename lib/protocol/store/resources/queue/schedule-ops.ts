@@ -15,7 +15,6 @@ import {
 } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { asText, isFinished, jobKey } from '../../../../model/apps/queue.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -56,7 +55,6 @@ export const scheduleOps = {
   /** `job` has the schedule's id. `dueMs` counts only if the schedule is new, has finished, or changes its timing. The result is 1 if it is new. */
   'queue.schedule': operationInNamespace(
     {
-      level: levelFor('jobSchedules'),
       isAnonymous: true,
       fields: { queue: string, job: newJob, timing, runsMax: optional(natural), dueMs: optional(natural), wallMs: natural },
     },
@@ -83,7 +81,7 @@ export const scheduleOps = {
   ),
   /** Leaves the jobs that were added. The result is the number of removed schedules. */
   'queue.unschedule': operationInNamespace(
-    { level: levelFor('jobSchedules'), isAnonymous: true, fields: { queue: string, ids: array(string) } },
+    { isAnonymous: true, fields: { queue: string, ids: array(string) } },
     (draft, { queue: name, ids, namespace }) => {
       const queue = keyIn(namespace, name)
       const keys = [...new Set(ids)].map((id) => jobKey(queue, id)).filter((key) => draft.tables.queues.schedules.get(key))
@@ -94,7 +92,7 @@ export const scheduleOps = {
   ),
   /** Ignores a firing whose schedule has been planned again, by an earlier leader's command for example. Is never refused. */
   'queue.fire': operation(
-    { level: levelFor('jobSchedules'), isAnonymous: true, fields: { firings: array(firing), wallMs: natural } },
+    { isAnonymous: true, fields: { firings: array(firing), wallMs: natural } },
     (draft, { firings, wallMs }) => {
       const full = new Set<string | undefined>()
       for (const { queue, id, version, act, nextMs, isAfterGap = false } of firings) {

@@ -19,7 +19,6 @@ import {
   type JobHold,
   type JobRecord,
 } from '../../../../model/apps/queue.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -55,7 +54,6 @@ const end = object({
 type AttemptReport = Read<typeof end>
 
 const noGrowth = { jobs: 0, bytes: 0 }
-const postponing = { what: 'delayMs', level: levelFor('postponedJobs') }
 
 export const workOps = {
   /**
@@ -65,7 +63,6 @@ export const workOps = {
    */
   'queue.exchange': operationInNamespace(
     {
-      level: levelFor('queues'),
       isAnonymous: true,
       fields: { queue: string, lease: string, turn: string, ends: array(end), take: natural, mayBlock: optional(boolean) },
     },
@@ -82,18 +79,13 @@ export const workOps = {
       if (queues.takenIn(lease, turn).length > 0) return
       takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
-    ({ ends, mayBlock }) => {
-      if (ends.some(isPostponed)) return postponing
-      if (mayBlock) return { what: 'mayBlock', level: levelFor('handBack') }
-      return ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: levelFor('jobControl') } : undefined
-    },
   ),
   /**
    * Ends attempts whose worker has lost its lease, although the store may still have that lease. If the handler's key-value
    * changes are rejected, the job runs again.
    */
   'queue.endLate': operationInNamespace(
-    { level: levelFor('jobControl'), isAnonymous: true, fields: { queue: string, ends: array(end) } },
+    { isAnonymous: true, fields: { queue: string, ends: array(end) } },
     (draft, { queue, ends, namespace }) => {
       const [key, counts] = [keyIn(namespace, queue), {}]
       for (const each of ends) {
@@ -107,7 +99,6 @@ export const workOps = {
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
     },
-    ({ ends }) => (ends.some(isPostponed) ? postponing : undefined),
   ),
 }
 

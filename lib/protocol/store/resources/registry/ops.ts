@@ -5,23 +5,18 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { loginScopeOf } from '../../../../model/data/image.js'
 import { operation } from '../../operation.js'
-import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { checkNamespace } from '../namespace/queries.js'
 
 /** Credentials in a namespace also need the level of namespaces. */
 export const registryOps = {
   /** Replaces any earlier credentials for the registry. The leader has encrypted the password. */
-  'registry.login': operation(
-    { level: levelFor('registryCredentials'), fields: { id: string, username: string, sealed: bytes } },
-    (draft, { id, username, sealed }) => {
-      checkNamespace(draft.tables, loginScopeOf({ id }).namespace)
-      draft.write({ kind: 'registry', key: id, record: { id, username, sealed, updatedAtMs: draft.atMs } })
-    },
-    (op) => needOfNamespace(loginScopeOf(op)),
-  ),
-  'registry.logout': operation({ level: levelFor('registryCredentials'), fields: { id: string } }, (draft, { id }) => {
+  'registry.login': operation({ fields: { id: string, username: string, sealed: bytes } }, (draft, { id, username, sealed }) => {
+    checkNamespace(draft.tables, loginScopeOf({ id }).namespace)
+    draft.write({ kind: 'registry', key: id, record: { id, username, sealed, updatedAtMs: draft.atMs } })
+  }),
+  'registry.logout': operation({ fields: { id: string } }, (draft, { id }) => {
     const { registry, namespace } = loginScopeOf({ id })
     if (draft.tables.registry(registry, namespace) === undefined) {
       const message = `registry ${registry}: ${namespace === undefined ? 'the cluster' : `namespace ${namespace}`} is not logged in there`

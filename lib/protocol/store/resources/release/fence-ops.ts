@@ -30,23 +30,20 @@ const bareFencesRetained = 200
 
 export const fenceOps = {
   /** Gives a deploy its place, which is this command's log index. Nothing is stored, so a deploy that crashes blocks no other. */
-  'deploy.enter': operation({ level: 6, fields: {} }, () => undefined),
+  'deploy.enter': operation({ fields: {} }, () => undefined),
   /** Makes a stack known to `stack rm` during its first build. It overtakes no other deploy. */
-  'deploy.announce': operation(
-    { level: 7, fields: { stack: string, namespace: optional(string), place: natural } },
-    (draft, op) => {
-      checkNamespace(draft.tables, op.namespace)
-      rejectOvertaken(draft.tables, op)
-      const fence = draft.tables.stackFence(op) ?? { ...op, place: 0, by: '', writer: 0, version: 0 }
-      writeFence(draft, { ...fence, isAnnounced: true }, draft.tables.stackFence(op)?.room)
-    },
-  ),
+  'deploy.announce': operation({ fields: { stack: string, namespace: optional(string), place: natural } }, (draft, op) => {
+    checkNamespace(draft.tables, op.namespace)
+    rejectOvertaken(draft.tables, op)
+    const fence = draft.tables.stackFence(op) ?? { ...op, place: 0, by: '', writer: 0, version: 0 }
+    writeFence(draft, { ...fence, isAnnounced: true }, draft.tables.stackFence(op)?.room)
+  }),
   /**
    * Precedes the operations of each write of a deploy. A write without `release` changes no spec, and overtakes nobody.
    * `handover` names a service that the write stops, and its successors.
    */
   'deploy.write': operation(
-    { level: 6, fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
+    { fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
     (draft, op) => {
       rejectOvertaken(draft.tables, op)
       if (op.release === undefined) return
@@ -55,7 +52,7 @@ export const fenceOps = {
     },
   ),
   /** A deploy has found nothing to change at the version `since`, and has succeeded. */
-  'deploy.unchanged': operation({ level: 6, fields: { ...ofDeploy, since: natural } }, (draft, op) => {
+  'deploy.unchanged': operation({ fields: { ...ofDeploy, since: natural } }, (draft, op) => {
     checkNamespace(draft.tables, op.namespace)
     refuseUnknownPlace(draft.tables, op)
     rejectOutdated(draft.tables, op, op.since)
@@ -63,15 +60,15 @@ export const fenceOps = {
     if (place < op.place) writeFence(draft, { ...op, writer, version }, room)
   }),
   /** Precedes each write of `docker stack deploy`. */
-  'stack.socket': operation({ level: 6, fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'socket' })),
+  'stack.socket': operation({ fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'socket' })),
   /** Precedes each write of `stack rm`. The new version makes a later deploy compare its files again. */
-  'stack.removal': operation({ level: 6, fields: ofWrite }, (draft, op) => {
+  'stack.removal': operation({ fields: ofWrite }, (draft, op) => {
     const [fence, error] = [draft.tables.stackFence(op), overtakingOfRemoval(draft.tables, op)]
     if (error !== undefined) throw error
     if (fence !== undefined) writeFence(draft, { ...fence, version: draft.version })
   }),
   /** Follows the removal of one service. `docker stack rm` can only be recognised by the removal of the stack's last service. */
-  'stack.shrunk': operation({ level: 6, fields: ofWrite }, (draft, op) => {
+  'stack.shrunk': operation({ fields: ofWrite }, (draft, op) => {
     if (servicesOfStack(draft.tables, op).length === 0) overtakeAll(draft, { ...op, kind: 'removal' })
   }),
 }

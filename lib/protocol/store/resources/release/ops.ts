@@ -8,19 +8,8 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
-import {
-  array,
-  boolean,
-  natural,
-  number,
-  object,
-  oneOf,
-  optional,
-  type Read,
-  record,
-  string,
-} from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
+import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { supports } from '../../../../model/capabilities.js'
 import {
   isClaimed,
   lastRestorable,
@@ -38,6 +27,7 @@ import { quotaOf, rejectOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { forgetRetainedServices } from '../retained-service/ops.js'
 import { captureRelease, writeReleases } from './capture.js'
 import { endHandover, forgetFences, overtakeAll, rejectOutdated, rejectOvertaken, supersededDeployError } from './fence-ops.js'
+import { judgeServices, markUndone } from './marks.js'
 import { releaseBytesIn } from './queries.js'
 import type { StackIdentity } from './rows.js'
 
@@ -48,19 +38,11 @@ const verdict = object({
   code: optional(string),
   isRestorable: optional(boolean),
 })
-const levelForPlace = ({ place }: { readonly place?: number }) =>
-  place === undefined ? undefined : { what: "a deploy's place in line", level: levelFor('releaseFences') }
-
-const levelForVerdict = (input: Read<typeof verdict> | undefined) =>
-  (input?.code ?? input?.isRestorable) === undefined
-    ? undefined
-    : { what: 'the verdict on a release', level: levelFor('releaseResults') }
 
 export const releaseOps = {
   /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
   'release.begin': operation(
     {
-      level: 5,
       fields: {
         ...ofStack,
         id: string,
@@ -98,13 +80,15 @@ export const releaseOps = {
         rejectOvertaken(tables, { ...head, place })
         rejectOutdated(tables, { ...head, place }, since)
       }
+      judgeServices(draft, head, 'closing')
+      markUndone(draft, head, rollbackTo)
       const was = tables.releasesOf(head)
       const newest = was.at(-1)
       if (newest !== undefined && newest.version > since) throw concurrentDeployError(newest, since)
       // Record the stack's services as they are now.
       const found: Release = { ...captureRelease(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
       const closed: readonly Release[] = newest
-        ? [...was.slice(0, -1), { ...asReplaced(stoppedWriting(draft, newest)), ...replaced }]
+        ? [...was.slice(0, -1), withVerdict(draft, asReplaced(stoppedWriting(draft, newest)), replaced)]
         : found.services.length > 0
           ? [{ ...found, id: '', by: '', stage: 'written', ...replaced }]
           : []
@@ -125,14 +109,6 @@ export const releaseOps = {
       // A deploy without a place cannot be ordered, so it overtakes all that have begun.
       if (place === undefined) overtakeAll(draft, head)
     },
-    (op) =>
-      (op.message === undefined ? undefined : { what: 'the message of a release', level: levelFor('releaseMessages') }) ??
-      (op.partial?.awaitsOthers ? { what: 'a late verdict on a release', level: levelFor('submittedSpecs') } : undefined) ??
-      (op.partial && { what: 'a deploy of selected services', level: levelFor('retainedServices') }) ??
-      levelForVerdict(op.replaced) ??
-      (op.request === undefined
-        ? levelForPlace(op)
-        : { what: 'the request id of a rollback', level: levelFor('submittedReleases') }),
   ),
   /**
    * Records the stage and outcome that a deploy reports. An overtaken deploy may still report its outcome, but may not write
@@ -140,7 +116,6 @@ export const releaseOps = {
    */
   'release.report': operation(
     {
-      level: 5,
       fields: { ...ofStack, id: string, stage: oneOf(...releaseStages), verdict: optional(verdict), place: optional(natural) },
     },
     (draft, { id, stage, verdict, place, ...of }) => {
@@ -150,11 +125,13 @@ export const releaseOps = {
       if (stage === 'writing' && (own === undefined || own !== newest)) throw supersededDeployError(draft.tables, of)
       if (own === undefined) return
       // Success frees the node capacity that was reserved for the successors of stopped services.
-      if (own === newest && verdict?.outcome === 'succeeded') endHandover(draft, of)
+      const hasConverged = own === newest && verdict?.outcome === 'succeeded'
+      if (hasConverged) endHandover(draft, of)
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
       const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
-      const now = { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved, ...verdict }
+      const now = withVerdict(draft, { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved }, verdict)
       const { used, more } = writeWithEviction(draft, of, was, was.with(was.indexOf(own), now), 0)
+      if (hasConverged) judgeServices(draft, of, 'converged')
       const limit = quotaOf(draft.tables, of.namespace, 'releaseBytes')
       if (limit === undefined || more <= 0 || used + more <= surgeFactor * limit) return
       // Far more was written than the deploy announced. The history stays bounded, and this release cannot be restored.
@@ -165,32 +142,26 @@ export const releaseOps = {
         retained.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
       )
     },
-    (op) => levelForVerdict(op.verdict) ?? levelForPlace(op),
   ),
-  'release.forget': operation(
-    { level: 5, fields: { ...ofStack, by: optional(string) } },
-    (draft, { by = '', ...of }) => {
-      writeReleases(draft, draft.tables.releasesOf(of), [])
-      forgetRetainedServices(draft, draft.tables.retainedServicesOf(of))
-      if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
-    },
-    ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: levelFor('releaseFences') }),
-  ),
+  'release.forget': operation({ fields: { ...ofStack, by: optional(string) } }, (draft, { by = '', ...of }) => {
+    writeReleases(draft, draft.tables.releasesOf(of), [])
+    forgetRetainedServices(draft, draft.tables.retainedServicesOf(of))
+    if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
+  }),
   /**
    * Begins a stack removal that retains the services' specs. The newest release gets its verdict, and the specs that it has not
    * yet applied are discarded.
    */
   'release.down': operation(
     {
-      level: levelFor('retainedServices'),
       fields: { ...ofStack, by: string, keepsHistory: boolean, closed: optional(object({ id: string, verdict })) },
     },
     (draft, { closed, keepsHistory, ...of }) => {
       checkNamespace(draft.tables, of.namespace)
+      judgeServices(draft, of, 'closing')
       const was = draft.tables.releasesOf(of)
       const close = (release: Release): Release => ({
-        ...stoppedWriting(draft, release),
-        ...closed?.verdict,
+        ...withVerdict(draft, stoppedWriting(draft, release), closed?.verdict),
         ...(release.run && nextStep(release.run) && { run: { ...release.run, isCancelled: true } }),
       })
       writeReleases(draft, was, keepsHistory ? was.map((each) => (each.id === closed?.id ? close(each) : each)) : [])
@@ -198,7 +169,7 @@ export const releaseOps = {
     },
   ),
   /** Follows the write of a service that a rollback restores: its pre-deploy command has run for that spec before. */
-  'release.restored': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+  'release.restored': operation({ fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.service(id)
     if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, preDeployedVersion: was.specVersion } })
   }),
@@ -268,6 +239,12 @@ export function writeWithEviction(
     )
   }
   return { used, more: releaseBytesIn(tables, namespace) + comingBytes - used }
+}
+
+/** With marks, a success is final, and no verdict can bring it about. */
+function withVerdict({ tables }: StoreDraft, release: Release, verdict: Partial<Release> | undefined): Release {
+  const isIgnored = supports(tables.cluster, 'releaseMarks') && [release.outcome, verdict?.outcome].includes('succeeded')
+  return isIgnored ? release : { ...release, ...verdict }
 }
 
 /** Drops what only the newest release needs: its quota credit (`overlap`), and specs that were staged but never submitted. */

@@ -9,6 +9,7 @@ import { type Release, specsStoredBy } from '../../../../model/stacks/release.js
 import { type FoundService, nextStep } from '../../../../model/stacks/release-run.js'
 import { withPin } from '../../../../model/stacks/retained-service.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
+import type { Route } from '../../../../model/traffic/http-route.js'
 import type { StoreView } from '../../view.js'
 import type { StackIdentity } from './rows.js'
 
@@ -29,6 +30,32 @@ export function* releasedSpecs(
     if (removed !== undefined) yield { namespace, spec: removed }
     if (prepared !== undefined) yield { namespace, spec: withPin({ name, task: {} }, prepared) }
   }
+}
+
+export function specsOf(view: StoreView, release: Release): readonly ServiceSpec[] {
+  return release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
+}
+
+/**
+ * The routes that the stack's files have declared, one list for each release since the last whole deploy that succeeded. A
+ * rollback counts with the routes of its target, because its own specs keep the access rules from elsewhere.
+ */
+export function declaredRoutesOf(view: StoreView, of: StackIdentity): readonly (readonly Route[])[] {
+  const all = view.releasesOf(of)
+  const deploys = all.filter(({ id, run, outcome }) => id !== '' && (run !== undefined || outcome === 'succeeded'))
+  // A release also records the services that its files lack.
+  const isInFiles = ({ run, selection }: Release, name: string): boolean =>
+    (selection?.includes(name) ?? true) && (run?.intent.services.some((each) => each.name === name) ?? true)
+  const since = deploys.findLastIndex(
+    (each) => each.outcome === 'succeeded' && !each.rollbackTo && each.services.every(({ name }) => isInFiles(each, name)),
+  )
+  const routesOf = (release: Release): readonly (readonly Route[])[] => {
+    const { rollbackTo, run } = release
+    if (rollbackTo !== undefined) return deploys.filter(({ number }) => number === rollbackTo).flatMap(routesOf)
+    const selected = specsOf(view, release).filter(({ name }) => isInFiles(release, name))
+    return [run?.declaredRoutes ?? selected.flatMap(({ routes = [] }) => routes)]
+  }
+  return deploys.slice(Math.max(0, since)).flatMap(routesOf)
 }
 
 /** The newest release, if the leader still has steps of it to execute and no later deploy or removal has superseded it. */

@@ -6,7 +6,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Note } from '../../../../model/stacks/note.js'
 import type { Release } from '../../../../model/stacks/release.js'
@@ -29,14 +29,14 @@ const trustedRecord = <T>() => record(anything) as Reader<T>
 
 export const releaseRunOps = {
   /** Stores final specs. A large release needs several commands. */
-  'release.stage': operation({ level: 7, fields: { ...ref, specs: array(userSpec.unpack) } }, (draft, op) =>
+  'release.stage': operation({ fields: { ...ref, specs: array(userSpec.unpack) } }, (draft, op) =>
     writeWithinQuota(draft, withStaged(draft, requireUnsubmitted(draft, op), op.specs)),
   ),
   /**
    * Hands the release to the leader. Also stores the specs needed to undo it: those of the services as it `found` them, and those
    * that restart services which a superseded release had stopped (`inherited`).
    */
-  'release.submit': operation({ level: 7, fields: { ...ref, run: trustedRecord<ReleaseRun>() } }, (draft, { run, ...op }) => {
+  'release.submit': operation({ fields: { ...ref, run: trustedRecord<ReleaseRun>() } }, (draft, { run, ...op }) => {
     const { tables } = draft
     const { services, inherited } = run.intent
     const specOf = (digest: string, id = ''): ServiceSpec => {
@@ -52,7 +52,7 @@ export const releaseRunOps = {
   }),
   /** Finishes a step. It follows the step's write in one command, so that no leader repeats or skips the step. */
   'release.step': operation(
-    { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
+    { fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
     (draft, { at, service: id, error, warning, ...op }) => {
       const was = requireAtStep(draft, op, at)
       if (id !== undefined) rejectAfterStop(was.run)
@@ -71,13 +71,10 @@ export const releaseRunOps = {
       const isRetained = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
       replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isRetained(digest)) ?? [] })
     },
-    ({ warning }) =>
-      warning === undefined ? undefined : { what: 'the warnings of a release', level: levelFor('releaseResults') },
   ),
   /** Records that step `failure.at` has failed, and replaces the remaining steps with the `restoring` ones. */
   'release.fail': operation(
     {
-      level: 7,
       fields: {
         ...ref,
         failure: object({ at: natural, error, verdicts: array(object({ name: string, error: optional(error) })) }),
@@ -91,13 +88,13 @@ export const releaseRunOps = {
   ),
   /** Replaces the warnings that the deploy's client has given. */
   'release.warn': operation(
-    { level: 8, fields: { ...ref, warnings: array(trustedRecord<Note>()), omitted: natural } },
+    { fields: { ...ref, warnings: array(trustedRecord<Note>()), omitted: natural } },
     (draft, { warnings, omitted, ...op }) => {
       const release = find(draft, op)
       if (release !== undefined) replaceRelease(draft, { ...release, warnings, warningsOmitted: omitted })
     },
   ),
-  'release.cancel': operation({ level: 7, fields: ref }, (draft, op) => {
+  'release.cancel': operation({ fields: ref }, (draft, op) => {
     const release = find(draft, op)
     if (release?.run && nextStep(release.run)) replaceRelease(draft, { ...release, run: { ...release.run, isCancelled: true } })
   }),

@@ -32,7 +32,6 @@ export const retainedServiceOps = {
   /** An entry without a pin forgets the service's prepared image. */
   'keptService.prepare': operation(
     {
-      level: levelFor('retainedServices'),
       fields: { stack: string, namespace: optional(string), images: array(object({ name: string, pin: optional(pin) })) },
     },
     (draft, { stack, namespace, images }) => {
@@ -40,11 +39,33 @@ export const retainedServiceOps = {
       const used = releaseBytesIn(draft.tables, namespace ?? defaultNamespace)
       for (const { name, pin: prepared } of images) {
         const ref = { stack, ...inNamespace(namespace), name }
-        const removed = draft.tables.keptService(ref)?.removed
+        const { removed, built } = draft.tables.keptService(ref) ?? {}
         // Remember which image the service had when the new one was prepared.
         const preparedOver = recordedImageText((draft.tables.serviceByName(name, namespace)?.spec ?? removed)?.task ?? {})
-        write(draft, { ...ref, removed, ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }) })
+        write(draft, {
+          ...ref,
+          removed,
+          ...(built && { built }),
+          ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }),
+        })
       }
+      const more = releaseBytesIn(draft.tables, namespace ?? defaultNamespace) - used
+      rejectOverQuota(draft.tables, namespace, 'releaseBytes', { subject: `the images of stack ${stack}`, used, more })
+    },
+  ),
+  /** Replaces the list of the service's unreleased builds. */
+  'keptService.built': operation(
+    {
+      level: levelFor('unreleasedBuilds'),
+      fields: { stack: string, namespace: optional(string), name: string, images: array(string) },
+    },
+    (draft, { stack, namespace, name, images }) => {
+      checkNamespace(draft.tables, namespace)
+      const ref = { stack, ...inNamespace(namespace), name }
+      const used = releaseBytesIn(draft.tables, namespace ?? defaultNamespace)
+      // The version stays, because it tells when an image was prepared.
+      const { built: _, version, ...rest } = draft.tables.keptService(ref) ?? {}
+      write(draft, { ...rest, ...ref, ...(images.length > 0 && { built: images }) }, version)
       const more = releaseBytesIn(draft.tables, namespace ?? defaultNamespace) - used
       rejectOverQuota(draft.tables, namespace, 'releaseBytes', { subject: `the images of stack ${stack}`, used, more })
     },
@@ -80,10 +101,16 @@ function refOf({ spec, namespace }: Service): Ref {
   return { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace), name: spec.name }
 }
 
-function write(draft: StoreDraft, retained: Omit<RetainedService, 'version' | 'sizeBytes'>): void {
+function write(draft: StoreDraft, retained: Omit<RetainedService, 'version' | 'sizeBytes'>, version = draft.version): void {
   const was = draft.tables.keptService(retained)
-  const sizeBytes = encode([retained.stack, retained.name, retained.removed ?? null, retained.prepared ?? null]).length
-  const record = (retained.removed ?? retained.prepared) && { ...retained, version: draft.version, sizeBytes }
+  const sizeBytes = encode([
+    retained.stack,
+    retained.name,
+    retained.removed ?? null,
+    retained.prepared ?? null,
+    ...(retained.built ?? []),
+  ]).length
+  const record = (retained.removed ?? retained.prepared ?? retained.built) && { ...retained, version, sizeBytes }
   if (was === undefined && record === undefined) return
   if (was === undefined) {
     const newestFirst = [...draft.tables.retainedServicesIn(retained.namespace)].sort((a, b) => b.version - a.version)

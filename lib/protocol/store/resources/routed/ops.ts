@@ -9,7 +9,6 @@
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { natural, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import {
   type AddressBlock,
   allocateAddress,
@@ -30,28 +29,24 @@ import { brokenTunnelsOf } from './tunnels.js'
 
 export const routedOps = {
   /** Sets the range from which new networks get their subnets. Existing networks keep theirs. */
-  'routed.pool': operation({ level: levelFor('routedNetworks'), fields: { routedPool: string } }, (draft, { routedPool }) => {
+  'routed.pool': operation({ fields: { routedPool: string } }, (draft, { routedPool }) => {
     const { cluster } = draft.tables
     if (cluster !== undefined)
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, routedPool, version: draft.version } })
   }),
   /** Stores a node's WireGuard status: its key, the nodes that it cannot reach, and the store version that it has confirmed. */
-  'routed.report': operation(
-    { level: levelFor('routedNetworks'), isAnonymous: true, fields: { node: string, report: routedReport } },
-    (draft, { node, report }) => {
-      const { tables } = draft
-      if (tables.node(node) === undefined) return
-      rejectDuplicateKey(draft, node, report.publicKey)
-      recordOutages(draft, node)
-      const was = tables.routedNode(node)
-      // Workers are not trusted. One must not confirm a withdrawal that has yet to happen.
-      writeNode(draft, { ...was, node, report: { ...report, confirmed: Math.min(report.confirmed, draft.version) } })
-      forgetRemovedNetworks(draft)
-    },
-    ({ report }) => report.narrow && { what: 'a report of packet sizes', level: levelFor('routedMtus') },
-  ),
+  'routed.report': operation({ isAnonymous: true, fields: { node: string, report: routedReport } }, (draft, { node, report }) => {
+    const { tables } = draft
+    if (tables.node(node) === undefined) return
+    rejectDuplicateKey(draft, node, report.publicKey)
+    recordOutages(draft, node)
+    const was = tables.routedNode(node)
+    // Workers are not trusted. One must not confirm a withdrawal that has yet to happen.
+    writeNode(draft, { ...was, node, report: { ...report, confirmed: Math.min(report.confirmed, draft.version) } })
+    forgetRemovedNetworks(draft)
+  }),
   /** Skips a network that is not routed. */
-  'routed.mtu': operation({ level: levelFor('routedMtus'), fields: { id: string, mtu: natural } }, (draft, { id, mtu }) => {
+  'routed.mtu': operation({ fields: { id: string, mtu: natural } }, (draft, { id, mtu }) => {
     const { tables, atMs, version } = draft
     const network = tables.routedNetwork(id)
     if (network !== undefined)

@@ -5,9 +5,6 @@
  * withdrawn block until it reports a `confirmed` store version at or after the withdrawal.
  */
 
-import { firstReleaseOf } from '../../../../base/version.js'
-import { levelFor } from '../../../../model/capabilities.js'
-import { nodeSupports } from '../../../../model/level.js'
 import { isContainer } from '../../../../model/nodes/driver-abilities.js'
 import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
 import type { Node } from '../../../../model/nodes/node.js'
@@ -29,9 +26,9 @@ export function routedNetworksOf(view: StoreView, task: Template | undefined): r
   return task.networks.flatMap(({ id }) => view.routedNetwork(id) ?? [])
 }
 
-/** True if the node can apply a routing plan and report on it, which needs a recent skein version and a container engine. */
+/** True if the node can apply a routing plan and report on it, which needs a container engine. */
 export function takesRoutedPlan(node: Node): boolean {
-  return nodeSupports(node, 'routedNetworks') && engineDriverOf(node) !== undefined
+  return engineDriverOf(node) !== undefined
 }
 
 export function addressSpaceOf(view: StoreView, { id, routedSubnet }: RoutedNetwork): AddressSpace {
@@ -60,8 +57,6 @@ export function lastWithdrawal(blocks: readonly AddressBlock[]): number {
 
 /** Why the node cannot run containers on the network, with a hint. Undefined if it can. */
 export function routingBlocker(view: StoreView, node: Node, network: RoutedNetwork): string | undefined {
-  if (!nodeSupports(node, 'routedNetworks'))
-    return `it needs skein ${firstReleaseOf(levelFor('routedNetworks'))} or later; upgrade the node`
   if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'
   const report = view.routedNode(node.id)?.report
   if (report === undefined) return 'the node has not set up WireGuard yet'

@@ -2,7 +2,6 @@
 
 import { array, natural, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { keyIn } from '../../../../model/apps/lease.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { scalingObstacleKinds } from '../../../../model/spec/autoscale.js'
 import { operation } from '../../operation.js'
 import { admitService } from '../namespace/admit.js'
@@ -17,7 +16,6 @@ export const autoscaleOps = {
    */
   'service.autoscaled': operation(
     {
-      level: levelFor('autoscaling'),
       fields: {
         id: string,
         version: natural,
@@ -49,7 +47,7 @@ export const autoscaleOps = {
    * slot is parked: scaled away, with its data kept on its node.
    */
   'service.parked': operation(
-    { level: 6, fields: { id: string, slots: array(object({ slot: natural, nodeName: string, specVersion: natural })) } },
+    { fields: { id: string, slots: array(object({ slot: natural, nodeName: string, specVersion: natural })) } },
     (draft, { id, slots }) => {
       const was = draft.tables.service(id)
       if (was === undefined) return

@@ -26,7 +26,7 @@ type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 export function resolveServiceOps(view: StoreView, ops: readonly Op[]): readonly Op[] {
   if (!supports(view.cluster, 'serviceWrites') || !ops.some(({ op }) => op === 'service.create' || op === 'service.update'))
     return ops
-  return ops.flatMap((op) => {
+  const decided = ops.flatMap((op): Op | readonly Op[] => {
     if (op.op !== 'service.create' && op.op !== 'service.update') return op
     const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace
     rejectCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
@@ -35,6 +35,9 @@ export function resolveServiceOps(view: StoreView, ops: readonly Op[]): readonly
     const writes = op.op === 'service.create' ? [decideCreate(view, op)] : decideUpdate(view, op)
     return writes.map((write) => (handover && write.op === 'service.write' ? { ...write, handover } : write))
   })
+  // A new version has all its restart attempts. A retry on top of it would give its tasks another number than its rollout has.
+  const renewed = decided.flatMap((op) => (op.op === 'service.write' && op.isNewSpec ? op.id : []))
+  return decided.filter((op) => op.op !== 'service.restart' || op.tasks === 'all' || !renewed.includes(op.id))
 }
 
 function decideCreate(view: StoreView, { id, spec: inputSpec, namespace }: OpOf<'service.create'>): Op {

@@ -4,7 +4,6 @@
  */
 
 import { boolean, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { jobRunsRetained, type RunRecord, runStates } from '../../../../model/tasks/job-run.js'
 import { type OpsOf, operation } from '../../operation.js'
@@ -15,32 +14,27 @@ import { specKey } from './keys.js'
 export const jobOps = {
   /** Records that the pre-deploy task of this version succeeded. */
   'service.preDeployed': operation(
-    { level: 3, fields: { id: string, specVersion: natural, job: optional(string) } },
+    { fields: { id: string, specVersion: natural, job: optional(string) } },
     (draft, { id, specVersion, job }) => {
       const was = draft.tables.service(id)
       const fields = { preDeployedVersion: specVersion, ...(job !== undefined && { preDeployJob: job }) }
       if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, ...fields } })
     },
-    ({ job }) =>
-      job === undefined ? undefined : { what: 'the output of a pre-deploy task', level: levelFor('preDeployOutput') },
   ),
   /**
    * Records that the service's `dependsOn` was satisfied for its current task template. `specVersion` is omitted when this
    * directly follows the write of the service.
    */
-  'service.passed': operation(
-    { level: 8, fields: { id: string, specVersion: optional(natural) } },
-    (draft, { id, specVersion }) => {
-      const was = draft.tables.service(id)
-      if (was !== undefined && was.specVersion === (specVersion ?? was.specVersion))
-        draft.write({ kind: 'service', key: id, record: { ...was, hasPassed: true } })
-    },
-  ),
+  'service.passed': operation({ fields: { id: string, specVersion: optional(natural) } }, (draft, { id, specVersion }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined && was.specVersion === (specVersion ?? was.specVersion))
+      draft.write({ kind: 'service', key: id, record: { ...was, hasPassed: true } })
+  }),
   /**
-   * Records that a stack rollback wrote the current version of a job, or of a service that may wait for one. With `isSkipped`,
-   * the job does not run for that version.
+   * Records that a stack rollback wrote the current version of a job or a one-time service. With `isSkipped`, it does not run
+   * for that version.
    */
-  'service.reverted': operation({ level: 7, fields: { id: string, isSkipped: boolean } }, (draft, { id, isSkipped }) => {
+  'service.reverted': operation({ fields: { id: string, isSkipped: boolean } }, (draft, { id, isSkipped }) => {
     const was = draft.tables.service(id)
     if (was !== undefined)
       draft.write({ kind: 'service', key: id, record: { ...was, reverted: { specVersion: was.specVersion, isSkipped } } })
@@ -50,7 +44,7 @@ export const jobOps = {
    * was scheduled, and needs feature level 5.
    */
   'job.start': operation(
-    { level: 3, fields: { id: string, specVersion: natural, wallMs: number, forMs: optional(number) } },
+    { fields: { id: string, specVersion: natural, wallMs: number, forMs: optional(number) } },
     (draft, { id, specVersion: planned, wallMs, forMs }) => {
       const was = draft.tables.service(id)
       if (was?.specVersion !== planned || was.stopped) return
@@ -66,7 +60,6 @@ export const jobOps = {
   /** Adds a run that is `running`, or ends the latest run. */
   'job.record': operation(
     {
-      level: 5,
       fields: {
         id: string,
         specVersion: natural,
@@ -90,7 +83,7 @@ export const jobOps = {
   ),
   /** Records scheduled times that passed without a run. */
   'job.skip': operation(
-    { level: 5, fields: { id: string, specVersion: natural, times: object({ fromMs: number, toMs: number, why: string }) } },
+    { fields: { id: string, specVersion: natural, times: object({ fromMs: number, toMs: number, why: string }) } },
     (draft, { id, specVersion, times }) => {
       const was = draft.tables.service(id)
       if (was?.specVersion !== specVersion) return

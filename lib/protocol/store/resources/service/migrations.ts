@@ -3,6 +3,7 @@
  * whose completion another service or a stack deploy (a release) waits for. Pure.
  */
 
+import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { awaitsCompletion } from '../../../../model/spec/migration.js'
 import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off.js'
@@ -36,6 +37,14 @@ export function isUnfinishedMigration(view: StoreView, service: Service): boolea
 export function preDeployJobOf(view: StoreView, service: Service): Service | undefined {
   const job = view.serviceByName(preDeployNameOf(service), service.namespace)
   return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
+}
+
+/** The id is derived from the service's version, so that every leader finds the same job. */
+export function preDeployJobIdOf({ id, specVersion, spec }: Pick<Service, 'id' | 'specVersion' | 'spec'>): string {
+  return createHash('sha256')
+    .update(JSON.stringify([id, specVersion, spec.preDeploy]))
+    .digest('hex')
+    .slice(0, 12)
 }
 
 /** The service's pre-deploy job, if a stop would interrupt its task. */

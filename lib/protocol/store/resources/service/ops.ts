@@ -19,7 +19,7 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { mergeEnsureRecords } from '../../../../model/spec/ensure.js'
@@ -31,7 +31,6 @@ import type { StoreDraft } from '../../draft.js'
 import { type LevelRequirement, operation } from '../../operation.js'
 import { useBlobs } from '../blob/ops.js'
 import { admitService } from '../namespace/admit.js'
-import { needOfNamespace } from '../namespace/queries.js'
 import { joinStack } from '../stack/ops.js'
 import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
 import { unpackSpec } from './forms.js'
@@ -68,15 +67,15 @@ const handover = optional(object({ keeps: array(string) }))
 export const serviceOps = {
   /** Handlers submit this and `service.update`, but `./decide` turns both into `service.write` before they reach the log. */
   'service.create': operation(
-    { level: 1, fields: { id: string, spec, namespace: optional(string), handover } },
+    { fields: { id: string, spec, namespace: optional(string), handover } },
     (draft, op) => applyUnresolvedCreate(draft, op),
-    (op) => levelForHandover(op) ?? needOfNamespace(op) ?? levelForSpec(op.spec),
+    (op) => levelForSpec(op.spec),
   ),
   /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
   'service.update': operation(
-    { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback, handover } },
+    { fields: { id: string, spec, ifVersion: optional(natural), rollback, handover } },
     (draft, op) => applyUnresolvedUpdate(draft, op),
-    (op) => levelForHandover(op) ?? levelForSpec(op.spec),
+    (op) => levelForSpec(op.spec),
   ),
   /**
    * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
@@ -84,7 +83,7 @@ export const serviceOps = {
    *   request this by adding `retryFailedOps(view, id)` (lib/control/orchestrator) after `service.update` in the same command.
    * - `all`: a rolling update replaces every task, including completed tasks. `services.restart` requests this.
    */
-  'service.restart': operation({ level: 2, fields: { id: string, tasks: oneOf('failed', 'all') } }, (draft, { id, tasks }) => {
+  'service.restart': operation({ fields: { id: string, tasks: oneOf('failed', 'all') } }, (draft, { id, tasks }) => {
     const was = serviceOf(draft, id)
     const specVersion = was.specVersion + 1
     const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
@@ -107,16 +106,12 @@ export const serviceOps = {
     forgetSpecsOf(draft, was)
   }),
   /** Rejects its whole command if the service has changed. */
-  'service.expect': operation(
-    { level: levelFor('conditionalRestarts'), fields: { id: string, ifVersion: natural } },
-    (draft, { id, ifVersion }) => {
-      const was = serviceOf(draft, id)
-      if (ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
-    },
-    () => ({ what: 'a restart with `ifVersion`', level: levelFor('conditionalRestarts') }),
-  ),
+  'service.expect': operation({ fields: { id: string, ifVersion: natural } }, (draft, { id, ifVersion }) => {
+    const was = serviceOf(draft, id)
+    if (ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
+  }),
   /** Gives the service's next tasks new containers. Running tasks stay. */
-  'service.discardContainers': operation({ level: levelFor('containerReuse'), fields: { id: string } }, (draft, { id }) => {
+  'service.discardContainers': operation({ fields: { id: string } }, (draft, { id }) => {
     const was = serviceOf(draft, id)
     const dated = supports(draft.tables.cluster, 'restartsInPlace') && { discardedAtMs: draft.atMs }
     const record = { ...was, discards: (was.discards ?? 0) + 1, updatedAtMs: draft.atMs, ...dated }
@@ -128,7 +123,6 @@ export const serviceOps = {
    */
   'service.write': operation(
     {
-      level: 2,
       fields: {
         id: string,
         spec: decidedSpec,
@@ -162,18 +156,18 @@ export const serviceOps = {
         replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback, count)
       })
     },
-    (op) => levelForHandover(op) ?? levelForSpec(op.spec),
+    (op) => levelForSpec(op.spec),
   ),
   /**
    * One of the service's routes has a new ACME certificate.
    * Secrets cannot be watched. This change of the service makes the leader send its routes again, with the new certificate.
    */
-  'service.certified': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
+  'service.certified': operation({ fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.service(id)
     if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, certifiedVersion: draft.version } })
   }),
   /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
-  'service.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+  'service.remove': operation({ fields: { id: string } }, (draft, { id }) => {
     retireService(draft, { id })
     for (const task of [...draft.tables.tasksOfService(id)]) {
       if (taskStateRank(task.desired) >= taskStateRank('remove')) continue
@@ -181,11 +175,10 @@ export const serviceOps = {
     }
   }),
   /** Deletes the record of a service with very many tasks. The leader then removes the tasks in several commands. */
-  'service.retire': operation({ level: 3, fields: { id: string } }, retireService),
+  'service.retire': operation({ fields: { id: string } }, retireService),
   /** Adds to what `services.ensure` remembers of a service. The service keeps its version, because its spec does not change. */
   'service.ensured': operation(
     {
-      level: 3,
       fields: { name: string, ensured: object({ digests: array(string), replicas: natural }), namespace: optional(string) },
     },
     (draft, { name, ensured, namespace }) => {
@@ -210,10 +203,6 @@ function rejectMissing(
     if (tables.secretByName(name, namespace) === undefined) throw missing('secret', name)
   for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
   for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
-}
-
-function levelForHandover({ handover }: { readonly handover?: unknown }): LevelRequirement | undefined {
-  return handover === undefined ? undefined : { what: 'a handover of routes and ports', level: levelFor('servedRoutes') }
 }
 
 function levelForSpec(spec: ServiceSpec): LevelRequirement {

@@ -5,7 +5,6 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import type { StoreDraft } from '../../draft.js'
@@ -25,7 +24,7 @@ const shortage = object({
 
 export const placementOps = {
   /** Changes nothing while a rebalance is under way. */
-  'rebalance.begin': operation({ level: 5, fields: { id: string, isAutomatic: boolean } }, (draft, { id, isAutomatic }) => {
+  'rebalance.begin': operation({ fields: { id: string, isAutomatic: boolean } }, (draft, { id, isAutomatic }) => {
     const service = draft.tables.service(id)
     if (service === undefined || service.rebalance?.state === 'moving') return
     writeRebalance(draft, service, { state: 'moving', moved: 0, isAutomatic, moves: [] })
@@ -36,7 +35,6 @@ export const placementOps = {
    */
   'rebalance.step': operation(
     {
-      level: levelFor('rebalancing'),
       fields: {
         id: string,
         specVersion: natural,
@@ -65,7 +63,7 @@ export const placementOps = {
   ),
   /** With a `reason`, the rebalance has stopped early. */
   'rebalance.end': operation(
-    { level: 5, fields: { id: string, moved: natural, reason: optional(string) } },
+    { fields: { id: string, moved: natural, reason: optional(string) } },
     (draft, { id, moved, reason }) => {
       const service = draft.tables.service(id)
       if (service?.rebalance?.state !== 'moving') return
@@ -74,7 +72,7 @@ export const placementOps = {
     },
   ),
   /** Without `shortage`, the service no longer lacks nodes. */
-  'service.shortage': operation({ level: 5, fields: { id: string, shortage: optional(shortage) } }, (draft, { id, shortage }) => {
+  'service.shortage': operation({ fields: { id: string, shortage: optional(shortage) } }, (draft, { id, shortage }) => {
     const service = draft.tables.service(id)
     if (service === undefined || isDeepStrictEqual(service.shortage, shortage)) return
     const { shortage: _was, ...rest } = service

@@ -8,7 +8,7 @@ import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../mode
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import { isReverted, type RollbackCause } from '../../../../model/tasks/rollout.js'
-import { runsOnce } from '../../../../model/tasks/short-runs.js'
+import { isSkipped, runsOnce } from '../../../../model/tasks/short-runs.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import type { StoreView } from '../../view.js'
@@ -76,6 +76,7 @@ export function replaceSpec(
     ...resetDependencyCheckIfChanged(draft.tables, was, spec, resolved),
     ...same,
     ...(rollback === undefined && returnsToFinishedRun(draft.tables, was, spec, resolved) && { restartedVersion: specVersion }),
+    ...(staysSkipped(draft.tables, was, resolved) && { reverted: { specVersion, isSkipped: true } }),
     spec,
     previous: was.spec,
     specVersion,
@@ -88,6 +89,12 @@ export function replaceSpec(
   forgetSpecsOf(draft, was)
 }
 
+/** A new placement or restart policy repeats no finished work, whether it has run or was skipped. */
+function staysSkipped(view: StoreView, was: Service, resolved: ResolvedServiceSpec): boolean {
+  const old = supports(view.cluster, 'releaseMarks') && isSkipped(was) && view.spec(was.id, was.specVersion)
+  return Boolean(old && resolved.restart.when !== 'any' && !resolved.mode.schedule && haveSameProgram(old, resolved))
+}
+
 /**
  * True if a service that runs once was rolled back, and now returns to the template of a slot's last, completed task.
  * It must run again, because its work may have been undone, for example by restoring the database.
@@ -98,8 +105,8 @@ function returnsToFinishedRun(view: StoreView, was: Service, spec: ServiceSpec, 
     return own !== undefined && haveSameProgram(own, resolved)
   }
   const wasRolledBack = was.rollout?.rollback !== undefined || isReverted(was)
-  if (!supports(view.cluster, 'rerunAfterRollback') || !wasRolledBack || !runsOnce(spec) || hasTemplate(was.specVersion))
-    return false
+  const isOneShot = runsOnce(spec) || (supports(view.cluster, 'releaseMarks') && isSkipped(was))
+  if (!supports(view.cluster, 'rerunAfterRollback') || !wasRolledBack || !isOneShot || hasTemplate(was.specVersion)) return false
   return [...view.tasksOfService(was.id)].some(
     ({ observed, specVersion, slot, generation }) =>
       observed === 'complete' &&

@@ -9,7 +9,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import { levelOf } from '../../../../model/level.js'
 import { ensuredAfterRollback } from '../../../../model/spec/ensure.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
@@ -53,20 +53,20 @@ const rolloutStep = object({
 
 export const rolloutOps = {
   /** Records that this version has run for `monitorMs`. */
-  'service.proved': operation({ level: 5, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+  'service.proved': operation({ fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
     const was = draft.tables.service(id)
     if (was?.specVersion === specVersion)
       draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
   }),
   /** Records that a node could not observe a task of this version. */
-  'service.unobserved': operation({ level: 8, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+  'service.unobserved': operation({ fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
     const was = draft.tables.service(id)
     if (was?.specVersion === specVersion)
       draft.write({ kind: 'service', key: id, record: { ...was, unobserved: { specVersion, atMs: draft.atMs } } })
   }),
   /** Records whether the ports behind this version's HTTP routes accepted a connection. */
   'service.probed': operation(
-    { level: 6, fields: { id: string, specVersion: natural, state: oneOf(...portStates), task: string, why: string } },
+    { fields: { id: string, specVersion: natural, state: oneOf(...portStates), task: string, why: string } },
     (draft, { id, specVersion, state, task, why }) => {
       const was = draft.tables.service(id)
       const portCheck = { specVersion, state, task, why, atMs: draft.atMs }
@@ -74,34 +74,30 @@ export const rolloutOps = {
     },
   ),
   /** Records the moved tasks that have recently accepted a connection. */
-  'service.arrived': operation({ level: 6, fields: { id: string, tasks: array(natural) } }, (draft, { id, tasks }) => {
+  'service.arrived': operation({ fields: { id: string, tasks: array(natural) } }, (draft, { id, tasks }) => {
     const was = draft.tables.service(id)
     if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, arrived: tasks } })
   }),
   /** `id` is the service's id. Skips a step of a rollout that was paused or superseded after the step was planned. */
-  'rollout.step': operation(
-    { level: 3, fields: { id: string, step: rolloutStep } },
-    (draft, { id, step }) => {
-      const service = draft.tables.service(id)
-      if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
-      const was = withoutDeadline(service.rollout)
-      const known = new Set(was.failed)
-      writeRollout(draft, service, {
-        ...was,
-        ...step,
-        phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
-        failed: [...new Set([...known, ...step.failed])],
-        failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
-      })
-    },
-    ({ step }) => (step.awaitsMember ? { what: 'the wait for a member', level: levelFor('memberGroups') } : undefined),
-  ),
+  'rollout.step': operation({ fields: { id: string, step: rolloutStep } }, (draft, { id, step }) => {
+    const service = draft.tables.service(id)
+    if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
+    const was = withoutDeadline(service.rollout)
+    const known = new Set(was.failed)
+    writeRollout(draft, service, {
+      ...was,
+      ...step,
+      phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
+      failed: [...new Set([...known, ...step.failed])],
+      failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
+    })
+  }),
   /**
    * Records the slots that are updated first, to try the version until it has passed in one of them. Skips a rollout that was
    * superseded meanwhile.
    */
   'rollout.trial': operation(
-    { level: levelFor('trialSlots'), fields: { id: string, specVersion: natural, slots: array(natural) } },
+    { fields: { id: string, specVersion: natural, slots: array(natural) } },
     (draft, { id, specVersion, slots }) => {
       const service = draft.tables.service(id)
       if (service?.rollout?.specVersion === specVersion) writeRollout(draft, service, { ...service.rollout, trialSlots: slots })
@@ -113,7 +109,6 @@ export const rolloutOps = {
    */
   'rollout.canary': operation(
     {
-      level: 5,
       fields: {
         id: string,
         specVersion: natural,
@@ -137,30 +132,27 @@ export const rolloutOps = {
    * Pausing a paused rollout and resuming a running rollout change nothing. `dismiss` stops a finished rollback from being
    * reported.
    */
-  'rollout.steer': operation(
-    { level: 3, fields: { id: string, action: oneOf('pause', 'resume', 'dismiss') } },
-    (draft, { id, action }) => {
-      const service = draft.tables.service(id)
-      if (service === undefined) return
-      const { rollout } = service
-      if (action === 'dismiss') {
-        if (rollout?.phase === 'rolled-back') writeRollout(draft, service, { ...rollout, isDismissed: true })
-        return
-      }
-      if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
-        const message = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no rollout', reason: 'no-rollout' })
-      }
-      const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
-      if (action === 'pause' && isUnderWay(rollout))
-        writeRollout(draft, service, { ...rest, phase: 'paused', reason: 'paused on request', isPausedByRequest: true })
-      if (action === 'resume' && !isUnderWay(rollout)) {
-        const phase = rollout.rollback === undefined ? 'updating' : 'rolling-back'
-        // The failures that caused the pause would cause it again at once.
-        writeRollout(draft, service, { ...rest, phase, reason: '', ...(!isPausedByRequest && { failed: [], failedAgain: [] }) })
-      }
-    },
-  ),
+  'rollout.steer': operation({ fields: { id: string, action: oneOf('pause', 'resume', 'dismiss') } }, (draft, { id, action }) => {
+    const service = draft.tables.service(id)
+    if (service === undefined) return
+    const { rollout } = service
+    if (action === 'dismiss') {
+      if (rollout?.phase === 'rolled-back') writeRollout(draft, service, { ...rollout, isDismissed: true })
+      return
+    }
+    if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
+      const message = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no rollout', reason: 'no-rollout' })
+    }
+    const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
+    if (action === 'pause' && isUnderWay(rollout))
+      writeRollout(draft, service, { ...rest, phase: 'paused', reason: 'paused on request', isPausedByRequest: true })
+    if (action === 'resume' && !isUnderWay(rollout)) {
+      const phase = rollout.rollback === undefined ? 'updating' : 'rolling-back'
+      // The failures that caused the pause would cause it again at once.
+      writeRollout(draft, service, { ...rest, phase, reason: '', ...(!isPausedByRequest && { failed: [], failedAgain: [] }) })
+    }
+  }),
 }
 
 /**

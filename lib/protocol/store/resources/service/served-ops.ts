@@ -9,7 +9,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { array, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { acmeSecretName, RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
@@ -34,24 +34,21 @@ import {
 
 export const servedOps = {
   /** Gives the service the addresses that it waits for, by default all. A port that the owner's tasks bind stays with them. */
-  'routes.switch': operation(
-    { level: 7, fields: { id: string, addresses: optional(array(string)) } },
-    (draft, { id, addresses }) => {
-      const service = draft.tables.service(id)
-      if (service?.served?.waiting === undefined) return
-      const bound = addressesOfOtherServices(draft.tables, id).filter(({ proxied }) => proxied === undefined)
-      const taken = ownedAddresses(draft.tables, service).filter(
-        (each) => each.state === 'waiting' && (addresses?.includes(each.key) ?? true) && !clashesWith(bound, each),
-      )
-      writeServed(draft, id, {
-        waiting: service.served.waiting.filter(({ address }) => !taken.some(({ key }) => key === address)),
-      })
-      takeFromOthers(draft, id, taken)
-      settleServed(draft)
-    },
-  ),
+  'routes.switch': operation({ fields: { id: string, addresses: optional(array(string)) } }, (draft, { id, addresses }) => {
+    const service = draft.tables.service(id)
+    if (service?.served?.waiting === undefined) return
+    const bound = addressesOfOtherServices(draft.tables, id).filter(({ proxied }) => proxied === undefined)
+    const taken = ownedAddresses(draft.tables, service).filter(
+      (each) => each.state === 'waiting' && (addresses?.includes(each.key) ?? true) && !clashesWith(bound, each),
+    )
+    writeServed(draft, id, {
+      waiting: service.served.waiting.filter(({ address }) => !taken.some(({ key }) => key === address)),
+    })
+    takeFromOthers(draft, id, taken)
+    settleServed(draft)
+  }),
   /** Stops serving the held addresses that no successor waits for. */
-  'routes.release': operation({ level: 7, fields: { id: string } }, (draft, { id }) => {
+  'routes.release': operation({ fields: { id: string } }, (draft, { id }) => {
     const service = draft.tables.service(id)
     if (service?.served?.held === undefined) return
     const wanted = addressesOfOtherServices(draft.tables, id).filter(({ state }) => state === 'waiting')
@@ -60,7 +57,7 @@ export const servedOps = {
     settleServed(draft)
   }),
   /** The host has a valid ACME certificate, which replaces the interim one. */
-  'routes.certified': operation({ level: levelFor('acmeSwitch'), fields: { host: string } }, (draft, { host }) => {
+  'routes.certified': operation({ fields: { host: string } }, (draft, { host }) => {
     for (const { id, served } of [...draft.tables.services()])
       if (served?.certificates) writeServed(draft, id, { certificates: served.certificates.filter((each) => each.host !== host) })
   }),

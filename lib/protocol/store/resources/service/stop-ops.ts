@@ -5,7 +5,7 @@
  */
 
 import { boolean, natural, string } from '../../../../base/wire/decode.js'
-import { levelFor, supports } from '../../../../model/capabilities.js'
+import { supports } from '../../../../model/capabilities.js'
 import { minReplicasAwake } from '../../../../model/spec/autoscale.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { hasUpdatesLeft, nextStep, writtenBy } from '../../../../model/stacks/release-run.js'
@@ -23,7 +23,7 @@ import { verdictOnReplaced } from './version-verdict.js'
 
 /** A stop and a start change the service's `version`, so that a write which was planned before them conflicts. */
 export const stopOps = {
-  'service.stop': operation({ level: levelFor('stoppedServices'), fields: { id: string, by: string } }, (draft, { id, by }) => {
+  'service.stop': operation({ fields: { id: string, by: string } }, (draft, { id, by }) => {
     const was = serviceOf(draft, id)
     cancelRelease(draft, was)
     if (was.stopped !== undefined) return
@@ -38,54 +38,45 @@ export const stopOps = {
     cancelPreDeploy(draft, was)
   }),
   /** Cancels a migration whose release has failed. Skips one that has changed or begun meanwhile. */
-  'migration.cancel': operation(
-    { level: levelFor('cancelledRuns'), fields: { id: string, specVersion: natural } },
-    (draft, { id, specVersion }) => {
-      const was = draft.tables.service(id)
-      const hasBegun = [...draft.tables.tasksOfService(id)].some(
-        (task) => task.specVersion === specVersion && task.node !== undefined,
-      )
-      if (was?.specVersion === specVersion && !hasBegun && isUnfinishedMigration(draft.tables, was))
-        draft.write({
-          kind: 'service',
-          key: id,
-          record: asCancelled(was, cancellationReason(was, 'the failure of its deploy'), draft.atMs),
-        })
-    },
-  ),
+  'migration.cancel': operation({ fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+    const was = draft.tables.service(id)
+    const hasBegun = [...draft.tables.tasksOfService(id)].some(
+      (task) => task.specVersion === specVersion && task.node !== undefined,
+    )
+    if (was?.specVersion === specVersion && !hasBegun && isUnfinishedMigration(draft.tables, was))
+      draft.write({
+        kind: 'service',
+        key: id,
+        record: asCancelled(was, cancellationReason(was, 'the failure of its deploy'), draft.atMs),
+      })
+  }),
   /** `isChanged`: the same command has written the service. Skips a service that is not stopped. */
-  'service.start': operation(
-    { level: levelFor('stoppedServices'), fields: { id: string, isChanged: boolean } },
-    (draft, { id, isChanged }) => {
-      const { stopped, ...was } = serviceOf(draft, id)
-      if (stopped === undefined) return
-      const { atMs, version } = draft
-      const { rollout, spec } = was
-      const record: Service = {
-        ...was,
-        ...wokenCount(draft, was),
-        ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
-        // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so
-        // that the old one does not run.
-        ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
-        startedAtMs: atMs,
-        // A schedule counts from this time, so the times that it has missed are skipped.
-        updatedAtMs: atMs,
-        version,
-      }
-      draft.write({ kind: 'service', key: id, record })
-    },
-  ),
+  'service.start': operation({ fields: { id: string, isChanged: boolean } }, (draft, { id, isChanged }) => {
+    const { stopped, ...was } = serviceOf(draft, id)
+    if (stopped === undefined) return
+    const { atMs, version } = draft
+    const { rollout, spec } = was
+    const record: Service = {
+      ...was,
+      ...wokenCount(draft, was),
+      ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
+      // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so
+      // that the old one does not run.
+      ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
+      startedAtMs: atMs,
+      // A schedule counts from this time, so the times that it has missed are skipped.
+      updatedAtMs: atMs,
+      version,
+    }
+    draft.write({ kind: 'service', key: id, record })
+  }),
   /** Records that a started service no longer waits for its dependencies. Skips a service that has changed since `version`. */
-  'service.started': operation(
-    { level: levelFor('stoppedServices'), fields: { id: string, version: natural } },
-    (draft, { id, version }) => {
-      const was = draft.tables.service(id)
-      if (was?.version !== version) return
-      const { starting: _over, ...record } = was
-      draft.write({ kind: 'service', key: id, record })
-    },
-  ),
+  'service.started': operation({ fields: { id: string, version: natural } }, (draft, { id, version }) => {
+    const was = draft.tables.service(id)
+    if (was?.version !== version) return
+    const { starting: _over, ...record } = was
+    draft.write({ kind: 'service', key: id, record })
+  }),
 }
 
 /**

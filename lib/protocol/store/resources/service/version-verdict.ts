@@ -60,7 +60,7 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
   // The monitor period starts no earlier than the first accepted connection, so that must have happened by `latestMs` too.
   if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
-  return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'
+  return rollout === undefined && hasCompletedTask(view, id) ? 'good' : 'unproven'
 }
 
 /**
@@ -84,7 +84,7 @@ function runsHealthy(view: StoreView, service: string, first: number, latestMs: 
 }
 
 /** A service that relies on restarts to repeat its task may never run for long. */
-function hasCompleted(view: StoreView, service: string): boolean {
+export function hasCompletedTask(view: StoreView, service: string): boolean {
   for (const { observed } of view.tasksOfService(service)) if (observed === 'complete') return true
   return false
 }

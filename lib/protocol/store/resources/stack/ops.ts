@@ -8,7 +8,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import type { Transfer } from '../../../../model/data/transfer.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
@@ -35,33 +34,27 @@ const ofStack = { stack: string, namespace: optional(string) }
 
 export const stackOps = {
   /** Moves a stack that has no bound data on its current node. `has` lists the project files that the node `to` already has. */
-  'stackNode.place': operation(
-    { level: levelFor('stackNodes'), fields: { ...ofStack, from: string, to: string, has: array(string) } },
-    (draft, op) => {
-      const { tables } = draft
-      const was = stackNodeOf(tables, op)
-      if (was?.node === op.from && tables.nodeByName(op.to) !== undefined && bindingsMovingWithStack(tables, was).length === 0)
-        return relocate(draft, was, op.to, op.has)
-      const message = `stack ${op.stack} has changed meanwhile; try again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stack', reason: 'changed' })
-    },
-  ),
+  'stackNode.place': operation({ fields: { ...ofStack, from: string, to: string, has: array(string) } }, (draft, op) => {
+    const { tables } = draft
+    const was = stackNodeOf(tables, op)
+    if (was?.node === op.from && tables.nodeByName(op.to) !== undefined && bindingsMovingWithStack(tables, was).length === 0)
+      return relocate(draft, was, op.to, op.has)
+    const message = `stack ${op.stack} has changed meanwhile; try again`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stack', reason: 'changed' })
+  }),
   /** The node has these project files. Skipped if the stack has left that node. */
-  'stackNode.filesArrived': operation(
-    { level: levelFor('stackNodes'), fields: { ...ofStack, node: string, paths: array(string) } },
-    (draft, op) => {
-      const was = draft.tables.stackNode(op)
-      if (was?.node === op.node)
-        writeAwaited(
-          draft,
-          was,
-          was.awaited.filter((path) => !op.paths.includes(path)),
-        )
-    },
-  ),
+  'stackNode.filesArrived': operation({ fields: { ...ofStack, node: string, paths: array(string) } }, (draft, op) => {
+    const was = draft.tables.stackNode(op)
+    if (was?.node === op.node)
+      writeAwaited(
+        draft,
+        was,
+        was.awaited.filter((path) => !op.paths.includes(path)),
+      )
+  }),
   /** Records that a backup has read a project file or, if `why` is set, has failed to. */
   'stackNode.filesRead': operation(
-    { level: levelFor('stackNodes'), isAnonymous: true, fields: { ...ofStack, path: string, why: optional(string) } },
+    { isAnonymous: true, fields: { ...ofStack, path: string, why: optional(string) } },
     (draft, { path, why, ...of }) => {
       const was = stackNodeOf(draft.tables, of)
       if (was === undefined) return

@@ -36,7 +36,6 @@ export const taskOps = {
   /** Creates one `pending` task in each slot of the inclusive range, with the slot's next generation. */
   'tasks.create': operation(
     {
-      level: 1,
       fields: {
         service: string,
         specVersion: natural,
@@ -98,7 +97,7 @@ export const taskOps = {
    * Assigns tasks[i] to node id nodes[i]. Skips a task that is no longer pending, or whose node is not ready and active.
    * A node may have been removed or drained since the plan was made.
    */
-  'tasks.assign': operation({ level: 1, fields: { tasks: handles, nodes: array(string) } }, (draft, { tasks, nodes }) => {
+  'tasks.assign': operation({ fields: { tasks: handles, nodes: array(string) } }, (draft, { tasks, nodes }) => {
     if (tasks.length !== nodes.length) {
       throw badOption('nodes', `assign: expected one node for each of ${tasks.length} tasks, got ${nodes.length}`, nodes.length)
     }
@@ -116,7 +115,7 @@ export const taskOps = {
     }
   }),
   /** Desired states only advance. A task already in a later state is skipped. */
-  'tasks.desire': operation({ level: 1, fields: { tasks: handles, desired } }, (draft, { tasks, desired }) => {
+  'tasks.desire': operation({ fields: { tasks: handles, desired } }, (draft, { tasks, desired }) => {
     for (const handle of tasks) {
       const task = draft.tables.task(handle)
       if (task === undefined || taskStateRank(desired) <= taskStateRank(task.desired)) continue
@@ -129,7 +128,6 @@ export const taskOps = {
   /** Observed states only advance. A task already in a later state is skipped. */
   'tasks.observe': operation(
     {
-      level: 1,
       fields: {
         updates: array(object({ task: natural, state: oneOf(...taskStates), ...status, exitCode: optional(integer) })),
       },
@@ -154,7 +152,7 @@ export const taskOps = {
       }
     },
   ),
-  'tasks.remove': operation({ level: 1, fields: { tasks: handles } }, (draft, { tasks }) => {
+  'tasks.remove': operation({ fields: { tasks: handles } }, (draft, { tasks }) => {
     const services = new Set<string>()
     for (const handle of tasks) {
       const task = draft.tables.task(handle)
@@ -167,7 +165,7 @@ export const taskOps = {
     for (const service of services) forgetSlotsIfUnused(draft, service)
   }),
   /** Records that the preparation of these tasks advances. Skips tasks that are not `preparing`. */
-  'tasks.progress': operation({ level: 3, fields: { tasks: handles, ...status } }, (draft, { tasks, ...progress }) => {
+  'tasks.progress': operation({ fields: { tasks: handles, ...status } }, (draft, { tasks, ...progress }) => {
     for (const handle of tasks) {
       const task = draft.tables.task(handle)
       if (task?.observed === 'preparing')

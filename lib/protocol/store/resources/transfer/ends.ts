@@ -89,7 +89,7 @@ export function beforeRebinding(draft: StoreDraft, name: string, node?: string):
   if (occupant === undefined) return
   if ('phase' in occupant) throw transferBusyError(occupant)
   if (occupant.isInPlace && !occupant.isDropped) {
-    const message = `the ${describeData(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
+    const message = `the ${describeData(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume snapshot rm ${occupant.id}\``
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'data-unavailable' })
   }
   if (occupant.isDropped && !isStoredSeparately(occupant)) {

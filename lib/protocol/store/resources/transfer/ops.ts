@@ -9,7 +9,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { isBackupCopy } from '../../../../model/data/copy-volume.js'
 import { isLost } from '../../../../model/data/rebuild.js'
 import { firstLegOf } from '../../../../model/data/restore.js'
@@ -44,7 +43,6 @@ export const transferOps = {
   /** With `failure`, records a scheduled snapshot that cannot begin. */
   'transfer.begin': operation(
     {
-      level: levelFor('volumeTransfers'),
       fields: {
         id: string,
         kind: transferKind,
@@ -106,36 +104,22 @@ export const transferOps = {
         reason: failure ?? '',
       })
     },
-    ({ safeguards, warnings, parts, stack }) => {
-      if (stack !== undefined) return { what: 'the move of a stack', level: levelFor('stackNodes') }
-      if (parts.some(({ origin }) => origin !== undefined))
-        return { what: 'a restore of a retired volume', level: levelFor('slotVolumes') }
-      const hasSafeguards = safeguards || warnings || parts.some(({ index }) => index !== undefined)
-      return hasSafeguards ? { what: 'a restore with safeguards', level: levelFor('restoreSafeguards') } : undefined
-    },
   ),
   /** Going back to `copying` lets the tasks start again where they were. */
-  'transfer.step': operation(
-    { level: levelFor('volumeTransfers'), fields: { id: string, from: transferPhase, to: transferPhase } },
-    (draft, { id, from, to }) => {
-      const was = draft.tables.transfer(id)
-      if (was?.phase !== from) return
-      const isBack = to === 'copying' && from !== 'preparing'
-      enterPhase(draft, isBack ? { ...was, isCaughtUp: false, interruptions: was.interruptions + 1 } : was, to)
-      // A restore now begins to overwrite the data, unless it first saves an undo copy.
-      if (to === 'syncing' && was.leg !== 'save') markOverwritten(draft, was)
-    },
-  ),
+  'transfer.step': operation({ fields: { id: string, from: transferPhase, to: transferPhase } }, (draft, { id, from, to }) => {
+    const was = draft.tables.transfer(id)
+    if (was?.phase !== from) return
+    const isBack = to === 'copying' && from !== 'preparing'
+    enterPhase(draft, isBack ? { ...was, isCaughtUp: false, interruptions: was.interruptions + 1 } : was, to)
+    // A restore now begins to overwrite the data, unless it first saves an undo copy.
+    if (to === 'syncing' && was.leg !== 'save') markOverwritten(draft, was)
+  }),
   /** Claims the next pass number. If an old and a new leader both try, only one succeeds. */
-  'transfer.pass': operation(
-    { level: levelFor('volumeTransfers'), fields: { id: string, pass: natural } },
-    (draft, { id, pass }) => {
-      writeTransfer(draft, { ...requireAtPass(draft.tables, id, pass), pass: pass + 1 })
-    },
-  ),
+  'transfer.pass': operation({ fields: { id: string, pass: natural } }, (draft, { id, pass }) => {
+    writeTransfer(draft, { ...requireAtPass(draft.tables, id, pass), pass: pass + 1 })
+  }),
   'transfer.report': operation(
     {
-      level: levelFor('volumeTransfers'),
       fields: {
         id: string,
         pass: natural,
@@ -155,58 +139,51 @@ export const transferOps = {
     },
   ),
   /** Records the paths that the tasks can see, but that the last pass did not copy. */
-  'transfer.omit': operation({ level: 6, fields: { id: string, omissions: array(string) } }, (draft, { id, omissions }) => {
+  'transfer.omit': operation({ fields: { id: string, omissions: array(string) } }, (draft, { id, omissions }) => {
     const was = draft.tables.transfer(id)
     if (was !== undefined) writeTransfer(draft, { ...was, omissions })
   }),
   /** Records the longest time for which a snapshot has paused the tasks. */
-  'transfer.paused': operation({ level: 7, fields: { id: string, pausedMs: natural } }, (draft, { id, pausedMs }) => {
+  'transfer.paused': operation({ fields: { id: string, pausedMs: natural } }, (draft, { id, pausedMs }) => {
     const was = draft.tables.transfer(id)
     if (was !== undefined) writeTransfer(draft, { ...was, pausedMs: Math.max(pausedMs, was.pausedMs ?? 0) })
   }),
   /** Accompanies the `spare.drop` operations that make space for a snapshot. It refuses them if the snapshot has ended. */
   'transfer.shortage': operation(
-    { level: 7, fields: { id: string, pass: natural, deleted: natural, lackingBytes: natural } },
+    { fields: { id: string, pass: natural, deleted: natural, lackingBytes: natural } },
     (draft, { id, pass, deleted, lackingBytes }) => {
       const was = requireAtPass(draft.tables, id, pass)
       writeTransfer(draft, { ...was, shortage: { deleted: deleted + (was.shortage?.deleted ?? 0), lackingBytes } })
     },
   ),
   /** A step (`leg`) of a restore, other than `write`, is complete. */
-  'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
+  'transfer.endLeg': operation({ fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
     endLeg(draft, requireAtPass(draft.tables, op.id, op.pass), op.sizeBytes)
   }),
   /** Continues a restore without an undo copy, because the disk has no space for one. */
-  'transfer.forgoUndo': operation({ level: 6, fields: { id: string, pass: natural, warning: string } }, (draft, op) => {
+  'transfer.forgoUndo': operation({ fields: { id: string, pass: natural, warning: string } }, (draft, op) => {
     skipUndoCopy(draft, requireAtPass(draft.tables, op.id, op.pass), op.warning)
   }),
   /** The last pass is on the target's disk. */
-  'transfer.finish': operation(
-    { level: levelFor('volumeTransfers'), fields: { id: string, pass: natural, marks: record(string) } },
-    (draft, op) => {
-      const transfer = requireAtPass(draft.tables, op.id, op.pass)
-      if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw staleTransferError(op.id)
-      if (transfer.kind === 'copy') recordFinishedSnapshot(draft, transfer)
-      else switchBindings(draft, transfer, op.marks)
-    },
-  ),
+  'transfer.finish': operation({ fields: { id: string, pass: natural, marks: record(string) } }, (draft, op) => {
+    const transfer = requireAtPass(draft.tables, op.id, op.pass)
+    if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw staleTransferError(op.id)
+    if (transfer.kind === 'copy') recordFinishedSnapshot(draft, transfer)
+    else switchBindings(draft, transfer, op.marks)
+  }),
   /** Fails or cancels the transfer. Skipped once the bindings have switched. */
-  'transfer.abandon': operation(
-    { level: levelFor('volumeTransfers'), fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } },
-    (draft, op) => {
-      const was = draft.tables.transfer(op.id)
-      if (was === undefined || !isActive(was)) return
-      if (was.leg === undefined) abandonTransfer(draft, was, op.as, op.reason)
-      else abandonRestore(draft, was, op.as, op.reason)
-    },
-  ),
-  'transfer.forget': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
+  'transfer.abandon': operation({ fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } }, (draft, op) => {
+    const was = draft.tables.transfer(op.id)
+    if (was === undefined || !isActive(was)) return
+    if (was.leg === undefined) abandonTransfer(draft, was, op.as, op.reason)
+    else abandonRestore(draft, was, op.as, op.reason)
+  }),
+  'transfer.forget': operation({ fields: { id: string } }, (draft, { id }) => {
     draft.write({ kind: 'transfer', key: id, record: undefined })
   }),
   /** Opens an upload, or with `sizeBytes` completes it. */
   'spare.upload': operation(
     {
-      level: levelFor('volumeTransfers'),
       fields: { id: string, name: string, to: nodeRef, namespace: optional(string), sizeBytes: optional(natural) },
     },
     (draft, { id, name, to, namespace, sizeBytes }) => {
@@ -232,18 +209,16 @@ export const transferOps = {
     },
   ),
   /** Pins or unpins a snapshot, also one that is still being taken. */
-  'spare.pin': operation(
-    { level: levelFor('pins'), fields: { id: string, isPinned: boolean } },
-    (draft, { id, isPinned }) => pinCopy(draft, id, isPinned),
-    () => ({ what: 'a pinned snapshot', level: levelFor('pins') }),
+  'spare.pin': operation({ fields: { id: string, isPinned: boolean } }, (draft, { id, isPinned }) =>
+    pinCopy(draft, id, isPinned),
   ),
   /** Marks a move's source once a task has been given the data on the target. */
-  'spare.tried': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
+  'spare.tried': operation({ fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.dataCopy(id)
     if (was !== undefined) writeDataCopy(draft, { ...was, isTried: true })
   }),
   /** Drops the volumes of a move's source. Its directories wait for an operator, because the host's programs may use them too. */
-  'spare.release': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
+  'spare.release': operation({ fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.dataCopy(id)
     if (was?.kind !== 'source' || was.isDropped || isInUse(draft.tables, was)) return
     const [paths, volumes] = [was.sources.filter(isPath), was.sources.filter((source) => !isPath(source))]
@@ -256,7 +231,7 @@ export const transferOps = {
    * Marks a data copy for deletion, unless its kind has changed or a transfer needs it. If its data has been bound again since,
    * only the record is deleted.
    */
-  'spare.drop': operation({ level: levelFor('volumeTransfers'), fields: { id: string, kind: string } }, (draft, { id, kind }) => {
+  'spare.drop': operation({ fields: { id: string, kind: string } }, (draft, { id, kind }) => {
     const { tables } = draft
     const was = tables.dataCopy(id)
     if (was?.kind !== kind || isInUse(tables, was)) return
@@ -265,7 +240,7 @@ export const transferOps = {
       draft.write({ kind: 'spare', key: id, record: undefined })
     else writeDataCopy(draft, { ...was, node: node ?? was.node, isDropped: true })
   }),
-  'spare.forget': operation({ level: levelFor('volumeTransfers'), fields: { id: string } }, (draft, { id }) => {
+  'spare.forget': operation({ fields: { id: string } }, (draft, { id }) => {
     draft.write({ kind: 'spare', key: id, record: undefined })
   }),
 }

@@ -8,7 +8,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { levelFor } from '../../../../model/capabilities.js'
 import { isPath, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { Service } from '../../../../model/spec/service.js'
@@ -23,20 +22,19 @@ import { boundDataOfTask, boundVolumesOfTask, hasMarks, volumeOwnerOf } from './
 /** `beforeRebinding` cancels running snapshots of the data, and throws if it is being moved or restored. */
 export const volumeOps = {
   /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
-  'volume.adopt': operation({ level: 3, fields: { name: string, node: optional(string) } }, (draft, { name, node }) => {
+  'volume.adopt': operation({ fields: { name: string, node: optional(string) } }, (draft, { name, node }) => {
     if (draft.tables.volume(name) !== undefined) return
     const nodeName = node === undefined ? '' : draft.tables.node(node)?.name
     const awaits = node !== undefined && hasMarks(draft.tables) ? 'writers' : undefined
     if (nodeName !== undefined) writeBinding(draft, { name, node, nodeName, hasData: true, awaits })
   }),
-  'volume.forget': operation({ level: 3, fields: { name: string } }, (draft, { name }) => {
+  'volume.forget': operation({ fields: { name: string } }, (draft, { name }) => {
     beforeRebinding(draft, name)
     draft.write({ kind: 'volume', key: name, record: undefined })
   }),
   /** Replaces the binding of a volume or a path. */
   'volume.bind': operation(
     {
-      level: 5,
       fields: {
         name: string,
         node: string,
@@ -56,10 +54,9 @@ export const volumeOps = {
       beforeRebinding(draft, op.name, op.node)
       writeBinding(draft, { ...op, nodeName, automatic: undefined, acceptsWriters: op.acceptsWriters || undefined })
     },
-    ({ acceptsWriters }) => (acceptsWriters ? { what: 'accepted writers', level: levelFor('acceptedWriters') } : undefined),
   ),
   /** Records whether tasks have modified a node's copy of uploaded files. Skipped unless the name is bound to this node. */
-  'volume.checked': operation({ level: 5, fields: { name: string, node: string, isUnchanged: boolean } }, (draft, op) => {
+  'volume.checked': operation({ fields: { name: string, node: string, isUnchanged: boolean } }, (draft, op) => {
     const was = draft.tables.volume(op.name)
     if (was?.node === op.node) writeBinding(draft, { ...was, isUnchanged: op.isUnchanged || undefined })
   }),
@@ -67,20 +64,20 @@ export const volumeOps = {
    * Unbinds an unmodified copy of uploaded files whose node is unavailable. Skipped if a change has been reported since the
    * leader planned this.
    */
-  'volume.release': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
+  'volume.release': operation({ fields: { name: string } }, (draft, { name }) => {
     if (isReleasable(draft.tables, name)) draft.write({ kind: 'volume', key: name, record: undefined })
   }),
   /** Records that a task of this version has a volume for its image's own VOLUME. */
-  'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, recordImageVolumes),
+  'service.imageVolumes': operation({ fields: { id: string, specVersion: natural } }, recordImageVolumes),
   'service.imagePaths': operation(
-    { level: 7, fields: { id: string, image: string, paths: array(string) } },
+    { fields: { id: string, image: string, paths: array(string) } },
     (draft, { id, image, paths }) => {
       const was = draft.tables.service(id)
       if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, imagePaths: { image, paths } } })
     },
   ),
   /** Records what identifies the data. Skipped unless the name is bound to this node. */
-  'volume.mark': operation({ level: 5, fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
+  'volume.mark': operation({ fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
     const was = draft.tables.volume(name)
     if (was === undefined || volumeOwnerOf(draft.tables, name)?.node !== node) return
     writeBinding(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })

@@ -28,7 +28,6 @@ export const slotVolumeOps = {
    */
   'slotVolume.use': operation(
     {
-      level: 8,
       isAnonymous: true,
       fields: {
         name: string,
@@ -63,7 +62,7 @@ export const slotVolumeOps = {
    * skipped if a transfer has begun since the plan.
    */
   'slotVolume.hold': operation(
-    { level: 8, isAnonymous: true, fields: { name: string, hold: oneOf(...bindingHoldKinds, 'ordinary') } },
+    { isAnonymous: true, fields: { name: string, hold: oneOf(...bindingHoldKinds, 'ordinary') } },
     (draft, { name, hold }) => {
       const was = draft.tables.volume(name)
       if (was?.automatic === undefined || (hold === 'none' && activeTransferOf(draft.tables, [name]) !== undefined)) return
@@ -72,7 +71,7 @@ export const slotVolumeOps = {
     },
   ),
   /** Records whether an inspection found the volume empty. */
-  'slotVolume.looked': operation({ level: 8, isAnonymous: true, fields: { name: string, isEmpty: boolean } }, (draft, op) => {
+  'slotVolume.looked': operation({ isAnonymous: true, fields: { name: string, isEmpty: boolean } }, (draft, op) => {
     const was = draft.tables.volume(op.name)
     if (was?.automatic !== undefined) writeBinding(draft, { ...was, automatic: { ...was.automatic, isEmpty: op.isEmpty } })
   }),
@@ -81,7 +80,7 @@ export const slotVolumeOps = {
    * Skipped if a task has been given the volume since `usedAtMs`.
    */
   'slotVolume.retire': operation(
-    { level: 8, isAnonymous: true, fields: { name: string, usedAtMs: number, id: string, expires: boolean, isMissed: boolean } },
+    { isAnonymous: true, fields: { name: string, usedAtMs: number, id: string, expires: boolean, isMissed: boolean } },
     (draft, { name, usedAtMs, id, expires, isMissed }) => {
       const { tables, atMs } = draft
       const { automatic, node = '', nodeName = '' } = tables.volume(name) ?? {}
@@ -104,7 +103,7 @@ export const slotVolumeOps = {
   ),
   /** Records the size of a retired volume that is not empty, and the node that has it now. */
   'retired.measured': operation(
-    { level: 8, isAnonymous: true, fields: { id: string, node: string, sizeBytes: natural, diskBytes: natural } },
+    { isAnonymous: true, fields: { id: string, node: string, sizeBytes: natural, diskBytes: natural } },
     (draft, { id, node, sizeBytes, diskBytes }) => {
       const [was, nodeName] = [draft.tables.dataCopy(id), draft.tables.node(node)?.name]
       if (was?.retired === undefined || nodeName === undefined) return
@@ -112,7 +111,7 @@ export const slotVolumeOps = {
     },
   ),
   /** No slot will return to the volume, so its seven-day retention period begins. */
-  'retired.release': operation({ level: 8, isAnonymous: true, fields: { id: string } }, (draft, { id }) => {
+  'retired.release': operation({ isAnonymous: true, fields: { id: string } }, (draft, { id }) => {
     releaseRetired(draft, draft.tables.dataCopy(id))
   }),
 }

@@ -4,12 +4,10 @@
  * an ordinary one. Pure.
  */
 
-import { supports } from '../../../../model/capabilities.js'
 import { fateOf } from '../../../../model/data/fates.js'
 import { slotLabels, slotVolumeOf } from '../../../../model/data/slot-volume.js'
 import { type StorageLocation, storageLocationsOf } from '../../../../model/data/storage-locations.js'
 import { imagePathsOf, type VolumeBinding } from '../../../../model/data/volume.js'
-import { nodeSupports } from '../../../../model/level.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import type { Task } from '../../../../model/tasks/task.js'
@@ -19,8 +17,8 @@ import type { StoreView } from '../../view.js'
 export type SlotRef = Pick<Task, 'service' | 'specVersion' | 'slot'>
 
 /** False if the node chooses its slots' volumes itself, and deletes them. A peer without a directory never returns to its data. */
-export function recordsSlotVolumes(view: StoreView, node: Node): boolean {
-  return supports(view.cluster, 'slotVolumes') && nodeSupports(node, 'slotVolumes') && !node.isEphemeral
+export function recordsSlotVolumes(node: Node): boolean {
+  return !node.isEphemeral
 }
 
 export function scopedServiceOf({ task, name }: ResolvedServiceSpec): string {

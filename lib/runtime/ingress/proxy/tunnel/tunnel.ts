@@ -14,16 +14,11 @@ import { ReceiveWindow, TunnelPath } from './window.js'
 export interface OpenRequest {
   readonly task: string
   readonly port: PortRef
-  /**
-   * The kind of traffic, which decides how long a drain waits for the connection. Nodes of releases before 0.5.0 do not send it.
-   */
-  readonly carries?: TrafficKind | undefined
+  /** The kind of traffic, which decides how long a drain waits for the connection. */
+  readonly carries: TrafficKind
   /** The opening node has no better task, and takes this one even if it is unhealthy. */
   readonly isLastResort: boolean
-  /**
-   * The client is a task of the same service, so it may connect to a task that is still starting. Nodes of releases before 0.9.0
-   * ignore it.
-   */
+  /** The client is a task of the same service, so it may connect to a task that is still starting. */
   readonly isSibling?: boolean | undefined
 }
 
@@ -47,7 +42,7 @@ const readOpen = object({
   task: string,
   isLastResort: boolean,
   isSibling: optional(boolean),
-  carries: optional(oneOf('tcp', 'session', 'http')),
+  carries: oneOf('tcp', 'session', 'http'),
   port: object({ protocol: oneOf('tcp', 'udp'), name: optional(string), target: optional(natural), isOnly: optional(boolean) }),
 })
 

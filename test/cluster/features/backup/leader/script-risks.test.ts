@@ -74,7 +74,7 @@ t.test('the backup plan warns of a script that ignores failures', async (t) => {
     ['dump; tar', 1],
     ['set -e; dump; tar', 0],
   ] as const) {
-    const { cluster } = clusterOfThree(7)
+    const { cluster } = clusterOfThree()
     cluster.service('db', { ...mounting(1, ['rows']), backupModes: [{ target: '/0', mode: 'command', command: sh(script) }] })
     cluster.settle()
     t.equal(modeWarnings(cluster.tables, savedBindings(cluster.tables)).filter((text) => text.includes('set -e')).length, count)

@@ -29,7 +29,6 @@ import {
 import { fullLayoutOf } from '../../../../../lib/control/orchestrator/layout.js'
 import { planService } from '../../../../../lib/control/orchestrator/replicated.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../../../../../lib/control/orchestrator/task-predicates.js'
-import { ownSoftware } from '../../../../../lib/model/level.js'
 import type { Service } from '../../../../../lib/model/spec/service.js'
 import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../../../../lib/model/tasks/canary.js'
 import { defaultMonitorMs, isUnderWay } from '../../../../../lib/model/tasks/rollout.js'
@@ -43,7 +42,7 @@ import { type Loss, Managers } from './managers.js'
 
 /**
  * In an event, `which` selects a node or task, and `afterMs` passes afterwards. `stop` shuts a node down gracefully, `restore`
- * restores a backup, and `zero` scales to zero. `level` is the feature level, which selects the behaviour of a release.
+ * restores a backup, and `zero` scales to zero.
  */
 const scenarioFields = {
   replicas: fc.integer({ min: 2, max: 7 }),
@@ -88,7 +87,6 @@ const scenarioFields = {
     { minLength: 3, maxLength: 10 },
   ),
   seed: fc.nat(),
-  level: fc.constantFrom(ownSoftware.level, ownSoftware.level, 5),
 }
 const scenarios = fc.record(scenarioFields)
 
@@ -140,17 +138,14 @@ class Simulation {
     this.#scenario = scenario
     this.#loss = loss
     this.#minRunning = Math.max(0, (isGlobal ? 3 : replicas) - spare)
-    this.#sim = new RolloutSimulation(
-      {
-        mode: isGlobal ? 'global' : { replicas },
-        task: { resources: { reserve: { cpus } } },
-        update: { ...update, ...(canary && { canary }), ...(canary && scenario.level > 5 && { skipPortCheck: true }) },
-        ...(canary && { routes: [{ host: 'web.test' }] }),
-        rollback: { ...update, onFailure: 'pause' },
-        availability: { minRunning: this.#minRunning },
-      },
-      { level: scenario.level },
-    )
+    this.#sim = new RolloutSimulation({
+      mode: isGlobal ? 'global' : { replicas },
+      task: { resources: { reserve: { cpus } } },
+      update: { ...update, ...(canary && { canary, skipPortCheck: true }) },
+      ...(canary && { routes: [{ host: 'web.test' }] }),
+      rollback: { ...update, onFailure: 'pause' },
+      availability: { minRunning: this.#minRunning },
+    })
     this.#nowMs = this.#sim.nowMs
     this.managers = new Managers(this.#sim.tables)
   }
@@ -229,7 +224,7 @@ class Simulation {
       case 'drain':
         return [
           { op: 'node.update', id: node.id, availability: 'drain' },
-          ...drainOps(tables, node, undefined, which ? undefined : 20_000),
+          ...drainOps(node, undefined, which ? undefined : 20_000),
         ]
       case 'activate':
         return [{ op: 'node.update', id: node.id, availability: 'active' }]

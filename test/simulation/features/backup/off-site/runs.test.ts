@@ -1,13 +1,17 @@
 /**
  * Tests writing, opening and verifying off-site backups ("runs") in an in-memory object store. A backup consists of a head,
  * numbered encrypted objects and a manifest. `write` takes one from a fake manager, where each volume is its bytes or a generator
- * of the manager's messages. `level` is the cluster's feature level.
+ * of the manager's messages.
  */
+
 import { randomBytes } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
 import { buffer } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../../lib/base/errors.js'
+import { headName } from '../../../../../lib/features/backup/off-site/layout.js'
 import {
   type BackupRunHeader,
   headLine,
@@ -37,34 +41,25 @@ async function contentsOf(target: ObjectStore, run?: string): Promise<Record<str
   return Object.fromEntries(await Promise.all(manifest.volumes.map(async (each) => [each.name, await buffer(volume(each))])))
 }
 
-for (const [level, objects] of [
-  [6, 8],
-  [7, 9],
-] as const)
-  t.test(`a backup at level ${level} returns its bytes at every size, and the target sees neither data nor names`, async (t) => {
-    const target = memoryTarget()
-    const all = { ...volumes, empty: Buffer.alloc(0), exact: large.subarray(0, objectBytes), large }
-    const { sizeBytes } = await write(target, { volumes: all, level })
-    const read = await contentsOf(target)
-    for (const [name, bytes] of Object.entries(all)) t.ok(read[name]?.equals(bytes), name)
-    t.same(await buffer((await openRun(target, { key })).state()), Buffer.from(state))
-    t.match(await verifyRun(target, { key }), { sizeBytes, volumes: Object.keys(all) })
-    const seen = [...target.objects].map(([name, bytes]) => name + bytes.toString('latin1', 0, 5_000)).join()
-    t.notMatch(seen, /plain |the-(rows|uploads|node|service)/)
-    t.match([...target.objects.keys()].at(-1), new RegExp(`/manifest-${objects}$`), 'the manifest comes last')
-  })
+t.test('a backup returns its bytes at every size, and the target sees neither data nor names', async (t) => {
+  const target = memoryTarget()
+  const all = { ...volumes, empty: Buffer.alloc(0), exact: large.subarray(0, objectBytes), large }
+  const { sizeBytes } = await write(target, { volumes: all })
+  const read = await contentsOf(target)
+  for (const [name, bytes] of Object.entries(all)) t.ok(read[name]?.equals(bytes), name)
+  t.same(await buffer((await openRun(target, { key })).state()), Buffer.from(state))
+  t.match(await verifyRun(target, { key }), { sizeBytes, volumes: Object.keys(all) })
+  const seen = [...target.objects].map(([name, bytes]) => name + bytes.toString('latin1', 0, 5_000)).join()
+  t.notMatch(seen, /plain |the-(rows|uploads|node|service)/)
+  t.match([...target.objects.keys()].at(-1), /\/manifest-9$/, 'the manifest comes last')
+})
 
-t.test('volumes are compressed from level 7 on, and both formats share a target', async (t) => {
+t.test('volumes are compressed', async (t) => {
   const target = memoryTarget()
   const table = Buffer.alloc(3_000_000, 'a row of the table; ')
-  for (const [level, format] of [
-    [6, 1],
-    [7, 2],
-  ] as const) {
-    const { manifest, sizeBytes } = await write(target, { volumes: { table }, level })
-    t.match(String(target.objects.get(`runs/${manifest.run}/head`)), `skein run ${format} `)
-    t.equal(sizeBytes < table.length / 10, format === 2)
-  }
+  const { manifest, sizeBytes } = await write(target, { volumes: { table } })
+  t.match(String(target.objects.get(`runs/${manifest.run}/head`)), 'skein run 2 ')
+  t.ok(sizeBytes < table.length / 10)
   for (const { name } of await listRuns(target)) t.ok((await contentsOf(target, name)).table?.equals(table))
 })
 
@@ -198,13 +193,19 @@ t.test('a failed backup leaves the target as it was', async (t) => {
 t.test('a slow target applies backpressure to the reader', async (t) => {
   const target = memoryTarget()
   let [running, most] = [0, 0]
+  const uploads = new EventEmitter()
+  const overlapped = once(uploads, 'overlap')
   const put: ObjectStore['put'] = async (name, parts) => {
     most = Math.max(most, ++running)
-    await new Promise(setImmediate)
+    if (running === 2) uploads.emit('overlap')
+    // The head is written before any other object, so nothing can overlap it.
+    if (!name.endsWith(headName)) await overlapped
+    // No event shows that a third upload does not start. A slow machine can only miss one, and cannot fail the test.
+    await sleep(100)
     running--
     await target.put(name, parts)
   }
-  await write({ ...target, put }, { level: 6, volumes: Object.fromEntries([...'abcdefgh'].map((name) => [name, rows])) })
+  await write({ ...target, put }, { volumes: Object.fromEntries([...'abcdefgh'].map((name) => [name, rows])) })
   t.equal(most, 2)
 })
 

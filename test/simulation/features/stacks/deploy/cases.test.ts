@@ -5,12 +5,11 @@
  *
  * `onSite(seed, test)` runs three simulated hosts on virtual time, and `site.running()` lists their containers. `fileOf` makes
  * the stack `app` from each service's image tag: `bad` crashes, the `db` services share a volume, and `built` needs a build.
- * `site.client(hook, level)` calls the hook before each RPC; below feature level 7 it writes the changes itself.
+ * `site.client(hook)` calls the hook before each RPC.
  */
 import { rejects } from 'node:assert'
 import t from 'tap'
 import { deferred } from '../../../../../lib/base/async/deferred.js'
-import { SkeinError } from '../../../../../lib/base/errors.js'
 import type { UnaryMethod } from '../../../../../lib/protocol/contract/control.js'
 import type { Stacks } from '../../../../../lib/protocol/contract/stacks.js'
 import { type DeploySite, fileOf, onSite } from './site.js'
@@ -18,17 +17,17 @@ import { type DeploySite, fileOf, onSite } from './site.js'
 const prune = { prune: true }
 
 /** Starts a deploy that prunes, and resolves when it is about to make the call. The returned function lets it finish. */
-function deployPausedAt(site: DeploySite, at: UnaryMethod, file: ReturnType<typeof fileOf>, level?: number) {
-  return pausedAt(site, at, (stacks) => stacks.deploy(file, prune), level)
+function deployPausedAt(site: DeploySite, at: UnaryMethod, file: ReturnType<typeof fileOf>) {
+  return pausedAt(site, at, (stacks) => stacks.deploy(file, prune))
 }
 
-async function pausedAt<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) => Promise<T>, level?: number) {
+async function pausedAt<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) => Promise<T>) {
   const [reached, go] = [deferred(), deferred()]
   const { stacks } = site.client(async (method) => {
     if (method !== at) return
     reached.resolve()
     await go.promise
-  }, level)
+  })
   const ended = run(stacks)
   await Promise.race([reached.promise, ended])
   return () => {
@@ -39,16 +38,15 @@ async function pausedAt<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stac
 
 const failing = (at: UnaryMethod, error: Error) => (method: UnaryMethod) => method === at && Promise.reject(error)
 
-t.test('a deploy that is still building is overtaken by a later deploy (even an unchanged or older one) or a removal', (t) =>
+t.test('a deploy that is still building is overtaken by a later deploy (even an unchanged one) or a removal', (t) =>
   onSite(1, async (site) => {
     const { stacks } = site.client()
-    const older = site.client(failing('releases.enter', new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', '', { method: '' })))
     // Columns: what happens during the build, the error of the overtaken deploy, and the containers that then run.
     const cases = [
       [() => stacks.remove('app'), /overtaken by \w.* was removed/, []],
       [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* as release 1/, ['app_web:v1']],
       [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* without changes/, ['app_web:v1']],
-      [() => older.stacks.deploy(fileOf({ web: 'v2' })), /overtaken by \w.* as release 2/, ['app_web:v2']],
+      [() => stacks.deploy(fileOf({ web: 'v2' })), /overtaken by \w.* as release 2/, ['app_web:v2']],
       [() => stacks.remove('app'), /overtaken by \w.* was removed/, []],
     ] as const
     for (const [later, message, running] of cases) {
@@ -119,7 +117,8 @@ t.test('a removal deletes what an earlier deploy has just written, and nothing o
 t.test('a renamed service’s capacity is reserved for its successor and for a rollback, but not for ever', (t) =>
   onSite(4, async (site) => {
     const { stacks } = site.client()
-    const large = (versions: Record<string, string>) => fileOf(versions, { resources: { reservations: { memory: '3G' } } })
+    const resources = { reservations: { memory: '3G' } }
+    const large = (versions: Record<string, string>) => fileOf(versions, { resources })
     const own = () => site.running().filter((each) => each.startsWith('app_'))
     await stacks.deploy(large({ db: 'v0' }))
     const task = { image: 'registry.test/other:v0', resources: { reserve: { memoryBytes: 2 ** 31 + 1 } } }
@@ -128,11 +127,16 @@ t.test('a renamed service’s capacity is reserved for its successor and for a r
     t.strictSame(own(), ['app_db1:v1'])
     await rejects(stacks.deploy(large({ db2: 'bad' }), prune))
     await site.until(() => own().join() === 'app_db1:v1')
-    // This deploy is never resumed, like a client that dies after it has stopped the old service.
-    await deployPausedAt(site, 'services.create', large({ db3: 'v3' }), 6)
+    // No node suits the successor, and the client dies after its submission, so the old service stays stopped.
+    const stall = async () => {
+      const file = fileOf({ db3: 'v3' }, { resources, placement: { constraints: ['node.labels.missing == true'] } })
+      await pausedAt(site, 'releases.read', (dying) => dying.deploy(file, { ...prune, deadlineMs: 3_600_000 }))
+      await site.until(() => own().length === 0)
+    }
+    await stall()
     await stacks.deploy(large({ db1: 'v1' }), prune)
-    t.strictSame(own(), ['app_db1:v1'], 'the next deploy starts what a dead client has stopped')
-    await deployPausedAt(site, 'services.create', large({ db3: 'v3' }), 6)
+    t.strictSame(own(), ['app_db1:v1'], 'the next deploy starts what an unfinished one has stopped')
+    await stall()
     // The reservation expires, and the third replica of `other` takes the capacity.
     await site.until(() => site.running().length === 3, 330_000)
     t.strictSame(own(), [])
@@ -171,15 +175,10 @@ t.test('a confirmed prune removes no service that its plan did not show', (t) =>
 t.test('the last deploy also wins if its claim on the stack expires before its first write', (t) =>
   onSite(14, async (site) => {
     await site.client().stacks.deploy(fileOf({ web: 'v0' }))
-    for (const [level, write] of [
-      [6, 'services.replace'],
-      [7, 'releases.submit'],
-    ] as const) {
-      const earlier = await deployPausedAt(site, 'services.list', fileOf({ web: 'earlier' }), level)
-      const last = await deployPausedAt(site, write, fileOf({ web: `v${level}` }), level)
-      await earlier()
-      await last()
-      t.strictSame(site.running(), [`app_web:v${level}`])
-    }
+    const earlier = await deployPausedAt(site, 'services.list', fileOf({ web: 'earlier' }))
+    const last = await deployPausedAt(site, 'releases.submit', fileOf({ web: 'last' }))
+    await earlier()
+    await last()
+    t.strictSame(site.running(), ['app_web:last'])
   }),
 )

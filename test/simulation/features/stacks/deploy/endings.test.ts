@@ -71,7 +71,7 @@ t.test('a deploy without a build skips the image that was built for a failed rel
       const { warnings } = await stacks.deploy(file(setting), { build: false })
       t.match(
         warnings.map(({ why }) => why).join(),
-        /built for release 2, which did not succeed; to retry that code, deploy with a build/,
+        /built for a deploy that was refused or did not succeed; to retry that code, deploy with a build/,
       )
       t.equal(await digest(), good)
     }

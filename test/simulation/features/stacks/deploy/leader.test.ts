@@ -1,7 +1,6 @@
 /**
  * Tests that the leader completes or undoes a submitted release (one deploy of a stack), even if the client dies or the leader
- * changes. Below feature level 7 the client executes the release instead. In a "takeover", a renamed service replaces the old one
- * and gets its volume.
+ * changes. In a "takeover", a renamed service replaces the old one and gets its volume.
  *
  * `onSite(seed, test)` runs three simulated hosts, and `whyClusterUnsettled` returns undefined once their cluster is healthy. `fileOf`
  * makes the stack `app` from each service's image tag: `bad` crashes, and the `db` services share a volume.
@@ -75,36 +74,36 @@ t.test('without its client, a rename is completed or undone although the leader 
       )
     }
     t.strictSame([...phases], ['stopping', 'applying', 'pruning', 'done', 'restoring'])
+    const { run } = site.leader?.peer?.manager.store.view().releasesOf(app).at(-1) ?? {}
+    t.equal(run?.intent.sharesAddresses, true, 'a leader of 0.10.0 could continue the run')
     t.match(await stacks.follow('app', { release: 2 }), { created: ['app_db1'], removed: ['app_db'], converged: true })
     await t.rejects(stacks.follow('app'), { code: 'ERR_SKEIN_TASKS_EXHAUSTED' })
   }),
 )
 
-t.test('both the client and the leader undo a takeover after a failure, an abort or a timeout', (t) =>
+t.test('a takeover is undone after a failure, an abort or a timeout', (t) =>
   onSite(2, async (site) => {
     await site.client().stacks.deploy(fileOf({ db: 'v0', mailer: 'v0' }))
     const slow = fileOf({ db1: 'v1' }, { update_config: { monitor: '30s' } })
-    for (const level of [6, 7]) {
-      const { stacks, services } = site.client(undefined, level)
-      const stop = new AbortController()
-      const onProgress = ({ type }: StackEvent) => void (type === 'change' && stop.abort())
-      const cases = [
-        [fileOf({ db1: 'bad' }), {}, /EXHAUSTED/],
-        [slow, { signal: stop.signal, onProgress }, /ABORTED/],
-        [slow, { deadlineMs: 6_000 }, /NOT_CONVERGED|TIMEOUT/],
-      ] as const
-      for (const [file, o, code] of cases) {
-        await rejects(stacks.deploy(file, { ...prune, ...o }), { code })
-        t.strictSame(
-          (await services.list()).items.map(({ name, desired }) => `${name} ${desired}`),
-          ['app_db 1', 'app_mailer 1'],
-        )
-      }
+    const { stacks, services } = site.client()
+    const stop = new AbortController()
+    const onProgress = ({ type }: StackEvent) => void (type === 'change' && stop.abort())
+    const cases = [
+      [fileOf({ db1: 'bad' }), {}, /EXHAUSTED/],
+      [slow, { signal: stop.signal, onProgress }, /ABORTED/],
+      [slow, { deadlineMs: 6_000 }, /NOT_CONVERGED|TIMEOUT/],
+    ] as const
+    for (const [file, o, code] of cases) {
+      await rejects(stacks.deploy(file, { ...prune, ...o }), { code })
+      t.strictSame(
+        (await services.list()).items.map(({ name, desired }) => `${name} ${desired}`),
+        ['app_db 1', 'app_mailer 1'],
+      )
     }
   }),
 )
 
-t.test('a later release inherits a stopped service, and an older client supersedes each phase', (t) =>
+t.test('a later release inherits a stopped service, and supersedes each phase', (t) =>
   onSite(3, async (site) => {
     const { stacks } = site.client()
     await stacks.deploy(fileOf({ db: 'v0' }))
@@ -116,7 +115,7 @@ t.test('a later release inherits a stopped service, and an older client supersed
     for (const phase of ['stopping', 'applying', 'pruning', 'restoring']) {
       let later: Promise<unknown> | undefined
       const undo = afterSteps(site, (now) => {
-        if (now === phase) later ??= site.client(undefined, 6).stacks.deploy(fileOf({ db: phase }), prune)
+        if (now === phase) later ??= site.client().stacks.deploy(fileOf({ db: phase }), prune)
       })
       await submit(site, { db1: phase === 'restoring' ? 'bad' : 'v1' })
       await site.until(() => later !== undefined)
@@ -125,30 +124,6 @@ t.test('a later release inherits a stopped service, and an older client supersed
       deepStrictEqual(site.running(), [`app_db:${phase}`])
     }
   }),
-)
-
-t.test('a client finishes its own release when the feature level rises meanwhile', (t) =>
-  onSite(
-    4,
-    async (site) => {
-      const { admin } = site
-      await admin.stacks.deploy(fileOf({ db: 'v0' }))
-      const deploy = admin.stacks.deploy(fileOf({ db1: 'v1' }, { update_config: { monitor: '120s' } }), prune)
-      await site.until(() => site.running().includes('app_db1:v1'))
-      await t.rejects(admin.stacks.follow('app'), { code: 'ERR_SKEIN_PRECONDITION', message: /needs feature level 7/ })
-      // The hosts began on the previous release of skein. Upgrade them one at a time, without stopping their tasks.
-      for (const host of site.hosts) {
-        const allowPeer = await host.stopPeer('keep-tasks')
-        host.release = 'present'
-        allowPeer()
-        await site.until(() => whyClusterUnsettled(site) === undefined)
-      }
-      await site.until(async () => ((await admin.clusterStatus()).level ?? 0) >= 7)
-      t.equal((await admin.services.list()).items.length, 2, 'the deploy is still under way')
-      t.match(await deploy, { removed: ['app_db'], converged: true })
-    },
-    'previous',
-  ),
 )
 
 t.test('a client that dies before its submission leaves a takeover to the running release', (t) =>

@@ -73,8 +73,7 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast, con
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
   let writesLeft = !isLast && random() < 0.3 ? 2 + randomBelow(random, 8) : Infinity
-  // The arguments: a hook before each RPC, the feature level that the client sees (at 6 it executes the deploy's steps itself,
-  // instead of the leader), and a hook after each RPC.
+  // The arguments are a hook before each RPC, and one after it.
   const { stacks } = site.client(
     async (method) => {
       const isWrite = traitsOf(method).effect === 'write'
@@ -85,7 +84,6 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast, con
       if (method === 'builds.read') await site.sleep(6_000 * random())
       if (isWrite) site.record(`${name}: ${method}`)
     },
-    random() < 0.3 ? 6 : undefined,
     (method) => method === 'releases.enter' && begun.resolve(),
   )
   site.record(`${name}: ${JSON.stringify({ ...versions, ...o })}`)

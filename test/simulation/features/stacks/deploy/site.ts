@@ -71,19 +71,13 @@ export class DeploySite extends Site {
   /**
    * A client in the namespace `team`. Its builds are faked.
    * @param before Delays or fails a call.
-   * @param level The feature level that the client sees. Below 7 it executes its releases itself, as older clients do.
    * @param onResponse Called after a call has settled.
    */
-  client(
-    before: (method: UnaryMethod) => unknown = () => undefined,
-    level?: number,
-    onResponse: (method: UnaryMethod) => void = () => {},
-  ) {
+  client(before: (method: UnaryMethod) => unknown = () => undefined, onResponse: (method: UnaryMethod) => void = () => {}) {
     const inner = callerIn('team', this.terminal.caller)
     const built = { build: 'b', node: 'n', nodeName: 'h1' }
     const call: ControlCaller['call'] = async (method, params, head) => {
       await before(method)
-      if (method === 'status' && level !== undefined) return { ...(await inner.call('status', {}, head)), level } as never
       if (!method.startsWith('builds.')) return await inner.call(method, params, head).finally(() => onResponse(method))
       return (method === 'builds.read' ? { lines: [], next: 0, end: { digest: this.builtDigest } } : built) as never
     }
@@ -92,21 +86,16 @@ export class DeploySite extends Site {
 }
 
 /**
- * Bootstraps a simulated cluster, waits until it is healthy, and runs `play` on it. `release` is the version of skein that the
- * hosts start with. An error includes the seed and the last 60 lines of the simulation's log.
+ * Bootstraps a simulated cluster, waits until it is healthy, and runs `play` on it. An error includes the seed and the last 60
+ * lines of the simulation's log.
  */
-export async function onSite(
-  seed: number,
-  play: (site: DeploySite) => Promise<void>,
-  release: 'previous' | 'present' = 'present',
-): Promise<void> {
+export async function onSite(seed: number, play: (site: DeploySite) => Promise<void>): Promise<void> {
   const site = new DeploySite(seed, { engines: 0.25, tickMs: 1_500 })
-  for (const host of site.hosts) host.release = release
   for (const keys of await clusterKeys(1)) bootstrapCluster(site, keys, seededRandom(1))
   const run = async (): Promise<void> => {
     for (const host of site.hosts) host.startPeer()
     await site.until(() => whyClusterUnsettled(site) === undefined)
-    if (release === 'present') await site.admin.namespaces.create({ name: 'team' })
+    await site.admin.namespaces.create({ name: 'team' })
     await Promise.race([play(site), site.escaped.promise.then((error) => Promise.reject(error))])
   }
   await withCollectableSignals(() => site.time.run(run())).catch((cause: unknown) => {

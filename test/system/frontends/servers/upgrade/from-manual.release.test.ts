@@ -1,5 +1,5 @@
 /**
- * Tests `skein server upgrade` under HTTP traffic, on three systemd servers that were installed by hand as the 0.5.0 manual
+ * Tests `skein server upgrade` under HTTP traffic, on three systemd servers that were installed by hand as the manual
  * describes. `servers.on(n, script)` runs as root on server hN. `useBuild` injects startup code into the build to be installed,
  * and `killUpgradeAt` kills an upgrade once its output matches and its callback has run.
  *
@@ -14,12 +14,12 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../../../../lib/base/version.js'
 import { eventually } from '../../../../cluster/support.js'
-import { lacksRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
+import { lacksRelease, lastRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
 import { bootServers, type Servers, serversBlocker } from '../../../../support/servers.js'
 import { deploy, visitor } from './site.js'
 import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
 
-const withoutRelease = lacksRelease('0.5.0')
+const withoutRelease = lacksRelease(lastRelease)
 const root = fileURLToPath(new URL('../../../../../..', import.meta.url))
 const all = [1, 2, 3]
 
@@ -32,12 +32,12 @@ const install = `set -e; cd /usr/lib/node_modules; tar -xzf /root/skein.tgz; chm
 async function installByManual(servers: Servers): Promise<void> {
   const [old, archive] = [join(servers.home, 'old'), join(servers.home, 'old.tgz')]
   mkdirSync(old)
-  unpack(releaseArchive('0.5.0'), join(old, 'skein'))
+  unpack(releaseArchive(lastRelease), join(old, 'skein'))
   const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--package-lock-only'], {
     cwd: root,
   })
-  // Release 0.5.0 also loads two packages that are bundled now.
-  const modules = [...(String(listed).match(/node_modules\/.*/g) ?? []), 'node_modules/croner', 'node_modules/msgpackr']
+  // The last release also loads a package that is bundled now.
+  const modules = [...(String(listed).match(/node_modules\/.*/g) ?? []), 'node_modules/undici']
   const inSkein = ['--transform', 's,^node_modules,skein/node_modules,S']
   execFileSync('tar', [
     '-czf',
@@ -62,7 +62,7 @@ async function installByManual(servers: Servers): Promise<void> {
   await servers.on(1, deploy)
 }
 
-t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, async (t) => {
+t.test(`an upgrade from ${lastRelease}`, { skip: serversBlocker() ?? withoutRelease }, async (t) => {
   const servers = await bootServers(3)
   t.teardown(() => servers.stop())
   const skein = async (line: string) => {
@@ -87,15 +87,17 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
   await t.test('the plan names the task that restarts, and changes nothing', async (t) => {
     const plan = await skein('server upgrade --plan')
     t.same(plan.text.match(/RESTART.*/g), ['RESTART the task clock.1: it is a process'])
-    t.match(plan, { code: 0, text: /manager h\d from 0.5.0.*manager h\d from 0.5.0.*leader h\d from 0.5.0.*backup goes to/s })
+    t.match(plan, {
+      code: 0,
+      text: /manager h\d from \S+-adopted.*manager h\d from \S+-adopted.*leader h\d from \S+-adopted.*backup goes to/s,
+    })
     t.match(await skein('server upgrade'), { code: 2, text: /add --yes/ })
     t.same(await onAll('ls /opt/skein | grep -c ^0'), ['1', '1', '1'])
   })
 
-  await t.test('the upgrade waits while managers cannot connect to each other, although doctor of 0.5.0 exits 0', async (t) => {
+  await t.test('the upgrade waits while managers cannot connect to each other', async (t) => {
     const rule = 'INPUT -i eth0 -p tcp --syn --dport 7470 -j REJECT'
     await onAll(`iptables -I ${rule}`)
-    t.match(await skein('doctor'), { code: 0 })
     const second = async () => {
       for (const subcommand of ['upgrade', 'add', 'rm h3'])
         t.match(await skein(`server ${subcommand} --yes`), { code: 1, text: /another skein server upgrade/ })
@@ -107,8 +109,8 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
   await t.test('a release that does not start is switched back', async (t) => {
     useBuild(servers, 'process.exit(1)')
     const { code, text } = await skein('server upgrade --yes')
-    t.match(text, /was switched back, and runs 0.5.0-adopted again/)
-    t.same([code, text.match(/: switching/g)?.length, await versions()], [1, 1, '0.5.0,0.5.0,0.5.0'])
+    t.match(text, `was switched back, and runs ${lastRelease}-adopted again`)
+    t.same([code, text.match(/: switching/g)?.length, await versions()], [1, 1, all.map(() => lastRelease).join()])
   })
 
   const switching = (output: string) => servers.on(Number(/h(\d): switching/.exec(output)?.[1]), untilSwitched)
@@ -120,13 +122,13 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
     })
     useBuild(servers, '')
     t.match(await skein('server upgrade --yes'), { code: 1, text: /was switched back/ })
-    t.equal(await versions(), '0.5.0,0.5.0,0.5.0')
+    t.equal(await versions(), all.map(() => lastRelease).join())
   })
 
   await t.test(
     'an upgrade resumes after a kill at each step, and releases the feature level hold of the first attempt',
     async (t) => {
-      for (const pattern of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/])
+      for (const pattern of [/plan:/, /the backup is in/, /every server has/, /level \d+ is held/])
         await killUpgradeAt(servers, pattern)
       await killUpgradeAt(servers, /switching/, switching)
       await killUpgradeAt(servers, /runs skein/)

@@ -5,7 +5,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { packImage, postgresImage } from '../../../../support/databases.js'
-import type { EarlierRelease } from '../../../../support/earlier-releases.js'
 import { eventually } from '../../../../support/engine.js'
 import type { Servers } from '../../../../support/servers.js'
 
@@ -23,13 +22,9 @@ const services = {
   },
 }
 
-/** Release 0.6.0 has no Compose mode. */
-export function ledgerDeployOf(release: EarlierRelease): string {
-  const mode = release === '0.6.0' ? '' : '--mode compose'
-  return `cd ledger; SKEIN_DIR=/var/lib/skein skein stack deploy ${mode} -c compose.yaml ledger`
-}
+export const deployLedger = 'cd ledger; SKEIN_DIR=/var/lib/skein skein stack deploy --mode compose -c compose.yaml ledger'
 
-export async function startLedger(servers: Servers, deployLedger: string): Promise<void> {
+export async function startLedger(servers: Servers): Promise<void> {
   const [{ layer, changes }, file] = [await packImage(postgresImage(), servers.home), join(servers.home, 'postgres.tar')]
   writeFileSync(file, layer)
   await servers.copy(1, file, 'postgres.tar')

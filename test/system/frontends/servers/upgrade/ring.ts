@@ -2,7 +2,7 @@
  * The "ring" is a workload that detects failed calls on a routed network during a server upgrade. Each of the three servers runs
  * one container, which keeps calling the container on the next server by its name, and logs the outcome of each call.
  */
-import type { EarlierRelease } from '../../../../support/earlier-releases.js'
+
 import { eventually } from '../../../../support/engine.js'
 import type { Servers } from '../../../../support/servers.js'
 
@@ -28,10 +28,6 @@ function serviceOn(n: number) {
 }
 
 export const deployRing = 'cd ring; SKEIN_DIR=/var/lib/skein skein stack deploy --routed -c compose.yaml ring'
-
-export function hasRoutedNetworks(release: EarlierRelease): boolean {
-  return release.localeCompare('0.9.0', 'en', { numeric: true }) >= 0
-}
 
 export async function startRing(servers: Servers): Promise<void> {
   await Promise.all(hosts.map((n) => servers.on(n, importImage)))

@@ -11,7 +11,7 @@ import { nodesBytesMax, nodesMax } from '../../../../../lib/model/nodes/node.js'
 import type { MethodResult } from '../../../../../lib/protocol/contract/control.js'
 import type { Op } from '../../../../../lib/protocol/store/command.js'
 import type { Tables } from '../../../../../lib/protocol/store/index.js'
-import { found, openHarness } from '../../../protocol/store/harness.js'
+import { found, newestLevel, openHarness } from '../../../protocol/store/harness.js'
 
 /** The longest status message that the leader records for a node. */
 const message = 'silent together with many others: nothing is moved until it is clear who is cut off'
@@ -19,7 +19,7 @@ const large = Number.MAX_SAFE_INTEGER
 
 t.test('the largest possible node list fits in one message', async (t) => {
   const { store, submit } = await openHarness()
-  await submit(found)
+  await submit(found, newestLevel)
   const label = 'x'.repeat(Math.floor(nodesBytesMax / nodesMax) - 226)
   const hostname = 'h'.repeat(188)
   const perCommand = 1_000

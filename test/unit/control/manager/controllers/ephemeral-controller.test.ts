@@ -6,7 +6,7 @@ import t from 'tap'
 import { silentLogger } from '../../../../../lib/base/logger.js'
 import { downListedMs, ephemeralController } from '../../../../../lib/control/manager/controllers/ephemeral-controller.js'
 import type { Op } from '../../../../../lib/protocol/store/command.js'
-import { found, openHarness } from '../../../protocol/store/harness.js'
+import { found, newestLevel, openHarness } from '../../../protocol/store/harness.js'
 
 const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
@@ -31,7 +31,7 @@ t.test('a node restored from a backup is kept, so that it gets its labels when i
   const { store, clock, submit } = await openHarness()
   // A restored record has no certificate, so leave that operation out.
   const [create, , status] = worker('node00000001', true) as [Op, Op, Op]
-  await submit(found, create, status)
+  await submit(found, newestLevel, create, status)
   const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => 2 * downListedMs })
   controller.start()
   clock.advance(2 * downListedMs)
@@ -42,7 +42,7 @@ t.test('a node restored from a backup is kept, so that it gets its labels when i
 
 t.test('ephemeral workers are forgotten a day after they went down, whatever fails meanwhile', async (t) => {
   const { store, clock, submit } = await openHarness()
-  await submit(found, ...worker('node00000001', true), ...worker('node00000002', false))
+  await submit(found, newestLevel, ...worker('node00000001', true), ...worker('node00000002', false))
   const names = (): string[] => [...store.view().nodes()].map(({ name }) => name)
   let failures = 1
   let silenceMs = downListedMs
@@ -83,7 +83,7 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
 
 t.test('setting the wall clock back by a year does not keep dead workers for a year', async (t) => {
   const { store, clock, submit } = await openHarness()
-  await submit(found, ...worker('node00000001', true))
+  await submit(found, newestLevel, ...worker('node00000001', true))
   const correctedMs = clock.wallMs() - 365 * downListedMs
   clock.wallMs = () => correctedMs + clock.now()
   clock.advance(downListedMs)

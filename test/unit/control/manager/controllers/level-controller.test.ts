@@ -15,7 +15,8 @@ const upgraded = (id: string) =>
 
 t.test('the leader raises the level once all managers are upgraded and no hold is set', async (t) => {
   const { store, clock, submit } = await openHarness()
-  const controller = levelController({ store, clock, logger: silentLogger })
+  const raft = { status: () => ({ conf: { voters: [1, 2] } }), observe: () => () => undefined } as never
+  const controller = levelController({ store, clock, logger: silentLogger, raft })
   const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
   await submit(found)
   const managers = ['node00000001', 'node00000002']

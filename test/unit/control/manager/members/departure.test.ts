@@ -43,7 +43,7 @@ function leader() {
         return () => listeners.delete(changed)
       },
     },
-    store: { view: () => ({ nodes: () => names.map((id, at) => ({ id, role: 'manager', state: 'ready', raftId: at + 1 })) }) },
+    managerRecords: () => names.map((id, at) => ({ id, role: 'manager', state: 'ready', raftId: at + 1 })),
   } as unknown as DepartureDeps
   const leave = async (node: string): Promise<void> => {
     left.add(node)

@@ -10,7 +10,7 @@ const view = (voters: readonly number[], ...reachable: number[]) => ({
   leader: 'leads',
   conf: { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
   reachable: new Set(reachable),
-  votersWanted: undefined,
+  hasStandby: false,
 })
 const rejection = (action: () => void): unknown => {
   try {
@@ -38,10 +38,10 @@ t.test('a refused demotion reports the remaining, reachable and required voters'
     rejection(() => checkDemotable(node({ raftId: 1 }), view([1], 1))),
     { message: /only voter; promote another/ },
   )
-  t.match(
-    rejection(() => checkDemotable(node({ raftId: 1 }), { ...view([1], 1), votersWanted: 1 })),
-    { message: /only voter; one manager is to vote here .* with --managers 2 or more, promote another node/ },
-    'the error explains that a promoted node would not vote',
+  t.equal(
+    rejection(() => checkDemotable(node({ raftId: 1 }), { ...view([1], 1), hasStandby: true })),
+    undefined,
+    'a standby takes the only vote',
   )
   t.equal(
     rejection(() => checkDemotable(node({ raftId: 9 }), view([1], 1))),
@@ -77,9 +77,9 @@ t.test('a node that is down or outbound-only cannot be promoted', async (t) => {
 })
 
 t.test("a worker whose release is below the cluster's level cannot be promoted", async (t) => {
-  const old = node({ role: 'worker', description: { software: { version: '0.3.0', level: 3 } } as Node['description'] })
+  const old = node({ role: 'worker', description: { software: { version: '0.10.0', level: 10 } } as Node['description'] })
   t.doesNotThrow(() => checkPromotable(old, 3))
-  t.throws(() => checkPromotable(old, 4), { code: 'ERR_SKEIN_PRECONDITION', message: /release 0.3.0.*upgrade it first/ })
+  t.throws(() => checkPromotable(old, 11), { code: 'ERR_SKEIN_PRECONDITION', message: /release 0.10.0.*upgrade it first/ })
 })
 
 t.test('removal is refused for the leader and if it would lose the quorum', async (t) => {

@@ -6,7 +6,7 @@ import t from 'tap'
 import { managersReplacedBy } from '../../../../../lib/control/manager/members/replace-lost.js'
 import type { Node } from '../../../../../lib/model/nodes/node.js'
 
-t.test('a joining in-memory manager replaces a lost one with the same address or name', (t) => {
+t.test('a joining in-memory manager replaces a lost one with the same name', (t) => {
   const old = { id: 'old', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as Node
   const newcomer = { id: 'new', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as const
   const moved = { ...newcomer, address: 'h:2' }
@@ -18,7 +18,7 @@ t.test('a joining in-memory manager replaces a lost one with the same address or
     isLost: boolean,
   ][] = [
     ['at its address', newcomer, old, false, true],
-    ['at its address, with another name', { ...newcomer, name: 'm3-2' }, old, false, true],
+    ['at its address, with another name', { ...newcomer, name: 'm3-2' }, old, false, false],
     ['the old manager is still connected', newcomer, old, true, false],
     ['it is the same node', { ...newcomer, id: 'old' }, old, false, false],
     ['at its address, and it may have a directory', newcomer, { ...old, isEphemeral: undefined }, false, false],

@@ -4,14 +4,14 @@
  */
 import t from 'tap'
 import { retireManager } from '../../../../../lib/control/manager/members/retire.js'
-import { found, openHarness } from '../../../protocol/store/harness.js'
+import { found, newestLevel, openHarness } from '../../../protocol/store/harness.js'
 
 const node = { id: 'node00000002', name: 'm2' }
 
 async function setUp() {
   const { store, clock, submit } = await openHarness()
   const blank = { role: 'manager', availability: 'active', labels: {}, address: 'a:1' } as const
-  await submit(found)
+  await submit(found, newestLevel)
   await submit({ op: 'node.create', id: 'node00000001', name: 'm1', raftId: 1, ...blank })
   await submit({ op: 'node.create', ...node, raftId: 2, ...blank })
   const leadership = new AbortController()

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../lib/base/errors.js'
-import { type RoleControllerDeps, roleController } from '../../../../../lib/control/manager/members/role-controller.js'
+import { roleController } from '../../../../../lib/control/manager/members/role-controller.js'
 import type { ChangeListener } from '../../../../../lib/protocol/store/index.js'
 import type { RecordChange } from '../../../../../lib/protocol/store/watch/changes.js'
 import { changeConf } from '../../../../../lib/raft/core/membership.js'
@@ -37,7 +37,7 @@ class SharedCluster {
     const deps = {
       clock,
       store: {
-        view: () => ({ nodes }),
+        view: () => ({}),
         onChange: (listener: ChangeListener) => {
           change = () => listener([{ kind: 'node' } as RecordChange], 1)
           return () => undefined
@@ -53,10 +53,15 @@ class SharedCluster {
         }),
         changeConf: onChange,
       },
-      votes: 'all',
+      votes: { check: () => ({}) },
+      managerRecords: nodes,
       logger: { debug: () => settled.resolve() },
     }
-    return { controller: roleController(deps as unknown as RoleControllerDeps), settled: settled.promise, change: () => change() }
+    return {
+      controller: roleController(deps as unknown as Parameters<typeof roleController>[0]),
+      settled: settled.promise,
+      change: () => change(),
+    }
   }
 
   async #change(change: ConfChange): Promise<ConfState> {
@@ -95,13 +100,13 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
   const committed = deferred()
   const released = deferred()
   const requests: string[] = []
-  let conf: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+  let conf: ConfState = { voters: [1, 2], votersOutgoing: [], learners: [3], learnersNext: [], autoLeave: false }
   const nodes = () =>
     [1, 2, 3].map((raftId) => ({ id: `n${raftId}`, role: 'manager', raftId, becoming: raftId === 3 ? 'worker' : undefined }))
   const deps = {
     clock,
     store: {
-      view: () => ({ nodes }),
+      view: () => ({}),
       onChange: () => () => undefined,
       submit: async () => released.resolve(),
     },
@@ -118,9 +123,10 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
         return conf
       },
     },
-    votes: 'all',
+    votes: { check: () => ({}) },
+    managerRecords: nodes,
     logger: { debug: () => undefined },
-  } as unknown as RoleControllerDeps
+  } as unknown as Parameters<typeof roleController>[0]
   const controller = roleController(deps)
   controller.start()
   for (let second = 0; second < 60; second++) {

@@ -1,159 +1,126 @@
 /**
- * Tests `planVotes`, with which the leader decides which absent or stopping managers lose their Raft vote, and which are removed.
- * The floor is the number of voters to keep. The main rules:
- * - Above the floor, a voter that is stopping or lost is demoted to a learner. A responsive majority must always remain.
- * - A manager without a data directory cannot return, so it gives up its vote when it stops, even at the floor.
- * - Only such a manager is ever removed, once it is a lost learner that is replaced, long dead, or silent for a day.
- * - At the floor, a standby (a spare learner) is promoted first, so that the stopping voter can then be demoted.
+ * Tests the rule that decides who votes. A row lists the managers, the oldest first, and their Raft ids count from 1. In a word,
+ * `*` is a vote, and the letter is the state: `r` runs, `n` is a newcomer, `s` is stopping, and `a` is absent. A capital letter has
+ * no directory. Manager 1 leads, unless another is marked with `!`.
  */
+import fc from 'fast-check'
 import t from 'tap'
-import { pick, randomBelow, seededRandom } from '../../../../../lib/base/random.js'
-import { type ObservedManager, planVotes, type VotesView, voterFloor } from '../../../../../lib/control/manager/members/votes.js'
+import {
+  type Candidate,
+  chooseVoters,
+  type Electorate,
+  isHeldBack,
+  planVotes,
+} from '../../../../../lib/control/manager/members/votes.js'
+import { mostConservative, type VotingRule } from '../../../../../lib/model/nodes/voting.js'
 
-/**
- * The words that describe a manager in the tables below. One that `died` refuses connections. `quiet` means briefly unresponsive,
- * `long` for long enough to count as lost, and `day` for a day. `missed` has not acknowledged the latest promotion, `memory` has
- * no data directory, and `replaced` means that another manager has joined since its last message.
- */
-const traits = {
-  up: {},
-  stopping: { isStopping: true },
-  stopped: { isStopping: true, hasStopped: true, isResponsive: false },
-  quiet: { isResponsive: false },
-  died: { isResponsive: false, hasDied: true },
-  long: { isResponsive: false, silence: 'long' },
-  day: { isResponsive: false, silence: 'day' },
-  missed: { isResponsive: false, missedPromotion: true },
-  behind: { isCaughtUp: false },
-  memory: { isEphemeral: true },
-  replaced: { successors: [2] },
-} satisfies Record<string, Partial<ObservedManager>>
+const states = { r: 'running', n: 'running', s: 'stopping', a: 'absent' } as const
 
-/** Each manager is a list of traits joined by `+`. Raft ids count from 1, voters first. */
-function viewOf(voters: string, learners: string, floor: number | undefined, hasStandbys = false): VotesView {
-  const [v, l] = [voters.split(' '), learners === '' ? [] : learners.split(' ')]
-  const healthy = {
-    isEphemeral: false,
-    isResponsive: true,
-    isCaughtUp: true,
-    isStopping: false,
-    hasStopped: false,
-    hasDied: false,
-    missedPromotion: false,
-  }
-  const managers = [...v, ...l].map((text, at): ObservedManager => {
-    const own = text.split('+').map((word) => traits[word as keyof typeof traits])
-    return Object.assign({ node: `n${at + 1}`, raftId: at + 1, ...healthy, silence: 'short', successors: [] }, ...own)
+function parse(row: string, rule: VotingRule = 'auto', expect?: number): { view: Electorate; leader: number } {
+  const words = row.split(' ')
+  const managers = words.map(([letter = ''], at): Candidate => {
+    const isNew = letter === 'n'
+    const state = states[letter.toLowerCase() as keyof typeof states]
+    return { raftId: at + 1, state, mayReturn: letter >= 'a', startedAtMs: at + (isNew ? 60_000 : 0), isSteady: !isNew }
   })
-  const ids = managers.map(({ raftId }) => raftId)
-  const conf = {
-    voters: ids.slice(0, v.length),
-    learners: ids.slice(v.length),
-    votersOutgoing: [],
-    learnersNext: [],
-    autoLeave: false,
+  const voters = words.flatMap((word, at) => (word.includes('*') ? [at + 1] : []))
+  return {
+    view: { rule, expect, voters, managers, trialMs: 10_000 },
+    leader: words.findIndex((word) => word.includes('!')) + 1 || 1,
   }
-  return { self: 0, isSingle: false, conf, managers, floor, hasStandbys }
 }
 
-function planned(view: VotesView): string {
-  const step = planVotes(view)
-  if (step?.type === 'change') return `${step.change.type === 'v' ? 'promote' : 'demote'} ${step.change.nodeId}`
-  return step?.type === 'remove' ? `remove ${step.member.raftId}` : 'nothing'
+/** Follows the plan to its end. `+2` promotes manager 2, `-2` demotes it, and `>2` makes it the leader. */
+function play(
+  { view, leader }: ReturnType<typeof parse>,
+  onStep?: (view: Electorate) => void,
+): { steps: string; view: Electorate } {
+  const steps: string[] = []
+  for (
+    let step = planVotes(view, chooseVoters(view), leader);
+    step && steps.length < 40;
+    step = planVotes(view, chooseVoters(view), leader)
+  ) {
+    if (step.type === 'hand-over') leader = step.to
+    if (step.type !== 'change') {
+      steps.push(`>${leader}`)
+      continue
+    }
+    const { type, nodeId } = step.change
+    steps.push(`${type === 'v' ? '+' : '-'}${nodeId}`)
+    view = { ...view, voters: type === 'v' ? [...view.voters, nodeId] : view.voters.filter((id) => id !== nodeId) }
+    onStep?.(view)
+  }
+  return { steps: steps.join(' '), view }
 }
 
-t.test('the floor is the greater of `expect` and three, unless `managers` is set', async (t) => {
-  // The arguments are the options `expect` (the number of managers expected at bootstrap) and `managers` (how many should vote).
-  // Without `expect` there is no floor.
-  const floors = [
-    voterFloor(1, undefined),
-    voterFloor(5, undefined),
-    voterFloor(3, 1),
-    voterFloor(3, 5),
-    voterFloor(undefined, 3),
+t.test('the managers that have run longest vote, in an odd number', async (t) => {
+  const rows: [name: string, managers: string, steps: string][] = [
+    ['two have one voter', 'r* r', ''],
+    ['two that bootstrapped together too', 'r* r*', '-2'],
+    ['three have three', 'r* r r', '+2 +3'],
+    ['four have three', 'r* r* r* r', ''],
+    ['an older standby replaces a younger voter', 'r* r* r r*', '+3 -4'],
+    ['a manager with a directory comes before an older one without', 'R* r', '+2 >2 -1'],
+    ['once it is steady', 'R* n', ''],
+    ['one newcomer of three votes', 'r* r n', '+2 +3'],
+    ['two do not', 'r* n n', ''],
+    ['a full surge gets two of five votes', 'r* r* r* n n n', '+4 +5'],
+    ['instances that start together are no newcomers', 'n* n n', '+2 +3'],
+    ['a stopping voter goes after its successor has come', 'r* r* s* r', '+4 -3'],
+    ['a dead voter goes first', 'r* r* a* r', '-3 +4'],
+    ['without a standby, the voters shrink to one', 'r* r* s*', '-3 -2'],
+    ['the quorum never needs a newcomer meanwhile', 'r* n* s*', '-2 -3'],
+    ['after a crash, the dead one goes first', 'r* r* a*', '-3 -2'],
+    ['a leader hands over before it loses its vote', 's* r', '+2 >2 -1'],
+    ['the youngest leader too', 'r* r*! a*', '-3 >1 -2'],
+    ['managers that stop together keep their votes', 's* s* s*', ''],
+    ['nothing changes without a quorum', 'r* a* a*', ''],
   ]
-  t.strictSame(floors, [3, 5, 1, 5, undefined])
+  for (const [name, managers, steps] of rows) t.equal(play(parse(managers)).steps, steps, name)
 })
 
-t.test('who loses a vote, and who is removed', async (t) => {
-  // Columns: the expected step, the voters, the learners, the floor, and whether surplus managers are standbys.
-  const table: readonly (readonly [string, ...Parameters<typeof viewOf>])[] = [
-    ['demote 5', 'up up up up stopping', '', 3],
-    ['nothing', 'up up up', 'stopping+quiet+memory+replaced', 3],
-    ['remove 4', 'up up up', 'stopping+died+memory+replaced', 3],
-    ['remove 4', 'up up up', 'stopping+long+memory', 3],
-    ['demote 3', 'up up stopping stopping stopping', '', 3],
-    ['nothing', 'up up stopping', 'stopped stopped', 3],
-    ['nothing', 'up up up up stopping', '', 5],
-    ['nothing', 'up up up up stopping', '', undefined],
-    ['nothing', 'up up up quiet died', '', 3],
-    ['demote 4', 'up up up long', '', 3],
-    ['demote 4', 'up up stopping long', '', 3],
-    ['nothing', 'up up long', '', 3],
-    ['demote 4', 'up up stopping quiet quiet', '', 3],
-    ['demote 4', 'up up up died+memory', '', 3],
-    ['nothing', 'up up died+memory', '', 3],
-    ['demote 3', 'up stopping+memory died+memory', '', 3],
-    ['nothing', 'up stopping died+memory', '', 3],
-    ['demote 4', 'up up up died+memory+replaced', '', undefined],
-    ['nothing', 'up up up died+memory', '', undefined],
-    ['nothing', 'up up up quiet+memory+replaced', '', 3],
-    ['remove 4', 'up up up', 'died+memory+replaced', 3],
-    ['remove 4', 'up up up', 'long+memory+replaced', 3],
-    ['remove 4', 'up up up', 'died+long+memory', 3],
-    ['remove 4', 'up up up', 'day+memory', 3],
-    ['nothing', 'up up up', 'long+memory', 3],
-    ['nothing', 'up up up', 'died+day+replaced', 3],
-    ['demote 4', 'up up up missed', '', 3],
-    ['nothing', 'up up missed', '', 3],
-    ['demote 3', 'up up stopping+memory', '', 3],
-    ['nothing', 'up quiet stopping+memory', '', 3],
-    ['nothing', 'stopping+memory stopping+memory', '', 3],
-    ['promote 6', 'up up stopping', 'stopping behind up', 3, true],
-    ['nothing', 'up up up', 'up up', 3, true],
-    ['nothing', 'up up stopping', 'up', undefined, true],
+t.test('under a fixed rule, an absent manager keeps its vote until a standby takes it', async (t) => {
+  const rows: [name: string, managers: string, rule: VotingRule, expect: number | undefined, steps: string][] = [
+    ['all vote, also in an even number', 'r* n', 'all', undefined, '+2'],
+    ['servers keep their votes', 'r* r* s* a* r', 'all', undefined, '+5'],
+    ['unless they have no directory', 'r* r* A*', 'all', undefined, '-3'],
+    ['with expect, down to that number', 'r* r* r* a* s*', 'all', 3, '-4 -5'],
+    ['and to three at least', 'r* r* a*', 'all', 2, ''],
+    ['a single server hands over to its replacement', 's* r*', 3, 1, '>2 -1'],
+    ['three of five vote', 'r* n n n n', 3, undefined, '+2 +3'],
+    ['without a standby', 'r* r* s*', 3, undefined, ''],
+    ['with one', 'r* r* a* n', 3, undefined, '-3 +4'],
+    ['one standby for two absent voters', 'r* r* r* s* a* r', 5, undefined, '-5 +6'],
   ]
-  for (const [step, ...info] of table) t.equal(planned(viewOf(...info)), step, info.join(' | '))
+  for (const [name, managers, rule, expect, steps] of rows) t.equal(play(parse(managers, rule, expect)).steps, steps, name)
+  t.strictSame(
+    [mostConservative(['auto', 'auto']), mostConservative([3, 'auto', 5]), mostConservative([5, 'all'])],
+    ['auto', 5, 'all'],
+  )
 })
 
-t.test('a stopping leader hands over only if it can then lose its vote', async (t) => {
-  // The leader is the first voter. `isSingle` means a one-manager cluster (`expect: 1`), whose manager may pass its vote to its
-  // only replacement despite the floor.
-  const plan = (voters: string, isSingle: boolean) => planVotes({ ...viewOf(voters, '', 3), self: 1, isSingle })
-  t.strictSame(plan('stopping behind up up', false), { type: 'hand-over', to: 3 })
-  t.strictSame(plan('stopping up', true), { type: 'hand-over', to: 2 })
-  t.equal(plan('stopping up', false), undefined)
-  t.equal(plan('stopping up up', true), undefined)
-  t.equal(plan('stopping stopping', true), undefined)
+t.test('while votes are held back from newcomers, only the oldest majority starts', async (t) => {
+  const held = (row: string, rule?: VotingRule) =>
+    row.split(' ').flatMap((_, at) => (isHeldBack(parse(row, rule).view, at + 1) ? [at + 1] : []))
+  t.strictSame([held('r* n n'), held('r* n n n n'), held('r* r* r* n'), held('r* n n', 1)], [[3], [4, 5], [], []])
 })
 
-t.test('no step loses the majority, and a manager that can return is never removed, nor demoted below the floor', async (t) => {
-  const random = seededRandom(5)
-  const states = ['up', 'up', 'up', 'stopping', 'stopped', 'quiet', 'died', 'long', 'day', 'behind', 'missed']
-  const some = (count: number): string[] =>
-    Array.from(
-      { length: count },
-      () => `${pick(random, states)}${pick(random, ['', '+memory', '+memory+replaced', '+replaced'])}`,
-    )
-  const wrong: string[] = []
-  for (let round = 0; round < 20_000; round++) {
-    const info = [['up', ...some(randomBelow(random, 7))].join(' '), some(randomBelow(random, 3)).join(' ')] as const
-    const view = viewOf(...info, pick(random, [undefined, 3, 5]), random() < 0.3)
-    const [action, id] = planned(view).split(' ')
-    const target = view.managers[Number(id) - 1]
-    if (target === undefined) continue
-    const after = view.managers.filter((each) =>
-      each === target ? action === 'promote' : view.conf.voters.includes(each.raftId),
-    )
-    const isRight = {
-      remove: target.isEphemeral && !target.isResponsive && view.conf.learners.includes(target.raftId),
-      promote: target.isResponsive && target.isCaughtUp && !target.isStopping,
-      demote:
-        after.filter(({ isResponsive }) => isResponsive).length * 2 > after.length &&
-        (target.isStopping || !target.isResponsive) &&
-        (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || target.isEphemeral),
-    }[action as string]
-    if (isRight !== true) wrong.push(`${info.join(' | ')}: ${action} ${id}`)
-  }
-  t.strictSame(wrong.slice(0, 5), [])
+t.test('from any start with a quorum, every step keeps it, and the plan ends at the chosen voters', async () => {
+  const word = fc.tuple(fc.constantFrom(...'rrnsaAS'), fc.constantFrom('', '*')).map((parts) => parts.join(''))
+  const rule = fc.constantFrom<VotingRule>('auto', 'auto', 'all', 1, 3, 4)
+  const hasQuorum = ({ voters, managers }: Electorate): boolean =>
+    managers.filter(({ raftId, state }) => state !== 'absent' && voters.includes(raftId)).length * 2 > voters.length
+  fc.assert(
+    fc.property(fc.constantFrom('r*', 's*'), fc.array(word, { maxLength: 8 }), rule, (first, rest, rule) => {
+      const start = parse([first, ...rest].join(' '), rule)
+      fc.pre(hasQuorum(start.view))
+      let isSafe = true
+      const { view } = play(start, (each) => (isSafe &&= hasQuorum(each)))
+      // A stopping voter stays if the absent ones that keep their votes would otherwise be too many.
+      const isComplete = chooseVoters(view).toSorted().join() === view.voters.toSorted().join()
+      return isSafe && (isComplete || (rule !== 'auto' && !hasQuorum({ ...view, voters: chooseVoters(view) })))
+    }),
+    { numRuns: 3_000, seed: 11 },
+  )
 })

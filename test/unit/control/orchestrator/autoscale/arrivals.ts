@@ -90,7 +90,6 @@ export function skeinScaler(): Scaler {
       count,
       running,
       isGrowing: nowMs - grewAtMs < surgeMs,
-      wakeBlocker: undefined,
       overQuota: () => undefined,
     }
     const decision = decideCount(service, { requestsPerSecond: rate(measuredAtMs - 2 * reportMs, measuredAtMs) }, history, nowMs)

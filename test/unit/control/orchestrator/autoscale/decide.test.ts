@@ -160,15 +160,6 @@ t.test('only an idle service whose version has passed its trial period may sleep
   t.strictSame(after(35, 0), [1, true])
 })
 
-t.test('a node of an earlier release wakes a service, and keeps it awake', async (t) => {
-  const cluster = new ScalingCluster({ ...byRequests, min: 0 })
-  cluster.sleep()
-  const description = { ...cluster.tables.node('n00000000000')!.description!, software: { version: '0.4.0', level: 4 } }
-  cluster.apply({ op: 'node.status', id: 'n00000000000', state: 'ready', message: '', description })
-  t.strictSame([cluster.run(60, requests(0)), cluster.maySleep], [1, false])
-  t.match(cluster.presented.scaling?.obstacle, { kind: 'sleep', text: /node n0 runs an earlier release/ })
-})
-
 t.test('a wake that starts no task is reported', async (t) => {
   const cluster = new ScalingCluster({ ...byRequests, min: 0 })
   cluster.sleep()
@@ -201,7 +192,6 @@ t.test(
             ...info,
             count: { replicas, atMs: 0, reason: '' },
             running: replicas,
-            wakeBlocker: undefined,
             overQuota: () => undefined,
           }
           ;({ replicas, history } = decideCount(service, load, history, at * 1_000))

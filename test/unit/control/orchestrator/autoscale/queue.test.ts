@@ -156,7 +156,6 @@ t.test('dead jobs are a problem, and so are waiting jobs without a worker', asyn
 t.test('scaling down removes idle workers first, and keeps a worker until its long job ends', async (t) => {
   const { cluster, lease, add, take, end } = open()
   const slots = () => cluster.running(cluster.id).map(({ slot }) => slot)
-  cluster.apply({ op: 'cluster.level', level: 6 })
   add(20)
   t.equal(cluster.run(1, idle), 4)
   take(18)
@@ -178,7 +177,6 @@ t.test('scaling down removes idle workers first, and keeps a worker until its lo
 
 t.test("a lease cannot name another namespace's task", async (t) => {
   const { cluster } = open()
-  cluster.apply({ op: 'cluster.level', level: 6 })
   cluster.apply({ op: 'lease.open', wallMs: 0, nonce: 'm', node: 'd', epoch: 0, address: '', ttlMs: 1_000 })
   cluster.apply({ op: 'lease.task', lease: [...cluster.tables.leases.all()][1]!.id, task: `${cluster.id}.1.1` })
   t.same([...cluster.tables.leases.ofService(cluster.id)], [])

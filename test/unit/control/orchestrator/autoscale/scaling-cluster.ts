@@ -9,7 +9,6 @@ import {
   type ScalingHistory,
   type ServiceLoad,
   scalableOf,
-  wakeBlockerOf,
 } from '../../../../../lib/control/orchestrator/index.js'
 import type { Autoscale } from '../../../../../lib/model/spec/autoscale.js'
 import type { Service, ServiceSpec } from '../../../../../lib/model/spec/service.js'
@@ -64,7 +63,7 @@ export class ScalingCluster extends TenantCluster {
    */
   run(seconds: number, load: (tasks: number) => Partial<ServiceLoad>): number {
     for (let second = 0; second < seconds; second++) {
-      const scalable = scalableOf(this.tables, this.record, this.nowMs, wakeBlockerOf(this.tables))
+      const scalable = scalableOf(this.tables, this.record, this.nowMs)
       if (scalable === undefined) throw new Error('the service does not scale')
       const metrics = { requestsPerSecond: 0, ...load(scalable.running) }
       const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, metrics, this.history, this.nowMs)

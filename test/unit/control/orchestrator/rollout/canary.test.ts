@@ -2,13 +2,15 @@
  * Tests canary deploys, in which a few tasks of a new version get a share of the requests until they are promoted or aborted.
  * `promote` is a time in ms (the state is then `watching`) or, by default, manual (`waiting`).
  *
- * `RolloutSimulation` runs one service with the command `v1`, at the feature `level` that selects a release's behaviour.
+ * `RolloutSimulation` runs one service with the command `v1`.
  * `deploy(command)` updates it, `run(ms)` advances time (ten minutes by default), and `serving` lists the running tasks'
  * commands. `crashes` fails after 3 s, `hangs` never gets healthy, `unready` never gets ready, and `wavers` is ready for 1 s
  * only.
  */
+
 import t from 'tap'
 import { seededRandom } from '../../../../../lib/base/random.js'
+import { releaseLevel } from '../../../../../lib/base/version.js'
 import { CatalogSource } from '../../../../../lib/control/dispatcher/catalog-source.js'
 import { presentService } from '../../../../../lib/control/manager/api/present/present.js'
 import { planServices, promotionOps, requestedAbort } from '../../../../../lib/control/orchestrator/index.js'
@@ -26,7 +28,7 @@ import { RolloutSimulation } from './simulation.js'
 const routes = [{ host: 'web.test' }]
 
 function simWith(canary: CanaryPolicy, { order = 'start-first', mode = { replicas: 3 } }: Options = {}): RolloutSimulation {
-  return new RolloutSimulation({ mode, routes, update: { order, canary } }, { level: 5 })
+  return new RolloutSimulation({ mode, routes, update: { order, canary } })
 }
 
 interface Options {
@@ -157,7 +159,7 @@ t.test('blue/green sends the new version no traffic, even when old tasks crash o
 })
 
 t.test('an aborted canary gets no requests if further deploys come before its task is gone', async (t) => {
-  const aborted = (level: number) => {
+  const aborted = (level = releaseLevel) => {
     const sim = new RolloutSimulation({ replicas: 3, routes, update: { canary: { percent: 10 } } }, { level })
       .deploy('v2')
       .run(20_000)
@@ -165,14 +167,14 @@ t.test('an aborted canary gets no requests if further deploys come before its ta
     return sim
   }
   for (const shape of [{}, { update: {} }]) {
-    const sim = aborted(8)
+    const sim = aborted()
     for (const version of ['v3', 'v4']) t.same(sharesOf(sim.deploy(version, shape)), { v1: 1_000 }, version)
   }
-  t.same(sharesOf(aborted(8).deploy('v2')), { v1: 900, v2: 100 }, 'the same canary gets its share again')
-  const wanted = aborted(8).deploy('v2', { update: {} })
+  t.same(sharesOf(aborted().deploy('v2')), { v1: 900, v2: 100 }, 'the same canary gets its share again')
+  const wanted = aborted().deploy('v2', { update: {} })
   t.ok(sharesOf(wanted).v2, 'without a canary, it is an ordinary task')
   t.equal(versions(wanted.run()), 'v2 v2 v2')
-  // From feature level 8, `formerCanaries` lists the versions of unpromoted canaries that still had tasks.
+  // `formerCanaries` lists the versions of unpromoted canaries that still had tasks.
   t.equal(wanted.deploy('v3').rollout.formerCanaries, undefined)
   t.equal(aborted(7).deploy('v3').rollout.formerCanaries, undefined, 'earlier levels replay as before')
 })
@@ -234,7 +236,7 @@ t.test(
         ['unready', /web.1 on n. was not ready within 60 s \(update.progressDeadlineMs\): no database/],
         ['wavers', /no progress for 60 s: web.1 on n. is not ready: no database/],
       ] as const) {
-        const sim = new RolloutSimulation({ mode: { replicas: 3 }, routes, update: canary }, { level: 5 })
+        const sim = new RolloutSimulation({ mode: { replicas: 3 }, routes, update: canary })
         const before = sim.running(sim.id).map(taskId)
         if (command !== 'crashes') t.same(sharesOf(sim.deploy(command).run(10_000)), { v1: 1_000 })
         t.match(sim.deploy(command).run(70_000).rollout, { phase: 'rolled-back', rollback: { failure: reason } })
@@ -244,7 +246,7 @@ t.test(
 )
 
 t.test("a database's outage replaces no task, and holds up no rollback", async (t) => {
-  const sim = new RolloutSimulation({ mode: { replicas: 3 }, routes }, { level: 5 })
+  const sim = new RolloutSimulation({ mode: { replicas: 3 }, routes })
   const tasks = sim.running(sim.id)
   sim.apply({
     op: 'tasks.observe',
@@ -257,7 +259,7 @@ t.test("a database's outage replaces no task, and holds up no rollback", async (
 
 t.test('a canary in a container stays while its peer restarts, and is replaced if the peer stays away', async (t) => {
   const shape = { mode: { replicas: 2 }, routes, task: { image: 'shop', driver: 'docker' }, update: { canary: {} } }
-  const sim = new RolloutSimulation(shape, { level: 5, drivers: ['docker'] }).deploy('v2').run()
+  const sim = new RolloutSimulation(shape, { drivers: ['docker'] }).deploy('v2').run()
   const canaries = () => sim.tasks(sim.id).filter((task) => task.specVersion > 1 && isServing(task))
   const before = canaries()
   sim.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: 'stopped; its containers keep running' })
@@ -341,12 +343,12 @@ t.test('a stop-first canary with the fix replaces the slot that a broken version
       [1, 'v3'],
       [3, 'v1 v1 v3'],
     ] as const) {
-      const sim = new RolloutSimulation({ mode: { replicas }, routes, update: plain }, { level: 5 })
+      const sim = new RolloutSimulation({ mode: { replicas }, routes, update: plain })
       sim.deploy(broken).run(5_000).deploy('v3', { update: withCanary }).run()
       t.strictSame([stateOf(sim), versions(sim), sim.leastServing], ['waiting', expected, replicas - 1], `${broken}, ${replicas}`)
     }
   const shape = { mode: { replicas: 1 }, routes, restart: { delayMs: 3_600_000 }, update: { ...withCanary, monitorMs: 1_000 } }
-  const sim = new RolloutSimulation(shape, { level: 5, first: 'crashes' })
+  const sim = new RolloutSimulation(shape, { first: 'crashes' })
   t.equal(versions(sim), '')
   sim.deploy('v2').run()
   t.strictSame([stateOf(sim), versions(sim)], ['waiting', 'v2'], 'a version that was good, and crashes now')

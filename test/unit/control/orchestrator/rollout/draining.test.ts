@@ -13,7 +13,7 @@ import { specOf } from '../bench-cluster.js'
 import { RolloutSimulation, running, served } from './simulation.js'
 
 const shape = { ...served, replicas: 3, drainMs: 600_000 }
-const options = { level: 7, first: 'streams' }
+const options = { first: 'streams' }
 
 t.test('open streams delay neither the next replica nor the replacement of a crashed task', async (t) => {
   const sim = new RolloutSimulation(shape, options).deploy('v2').run(20_000)

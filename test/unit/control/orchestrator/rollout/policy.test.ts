@@ -84,7 +84,7 @@ t.test('an invalid or contradictory field is refused with its path and the value
 })
 
 t.test("a rollback that keeps the old tasks does not forget their image's VOLUME", async (t) => {
-  const sim = new RolloutSimulation({ ...served, task: { image: 'db:1' } }, { level: 7, drivers: ['docker'] })
+  const sim = new RolloutSimulation({ ...served, task: { image: 'db:1' } }, { drivers: ['docker'] })
   const order = () => new TaskRanking(sim.tables, sim.web, sim.nowMs, instantReports).policy.order
   // Records that the image of version 1 declares a VOLUME. That makes stop-first the default, because a task that started first
   // would get an empty volume.

@@ -1,19 +1,21 @@
 /**
  * Tests that a new version of a service with a route counts as good only once its port accepts a connection. Until then, and for
- * a monitor period afterwards, it is on "trial". The check exists from feature level 6. A slot is one replica.
+ * a monitor period afterwards, it is on "trial". A slot is one replica.
  *
  * `RolloutSimulation` runs one service with the command `first` (default `v1`). `deploy(command)` updates it, `run(ms)` advances
  * time (ten minutes by default), and `serving` lists the running tasks' commands. `deaf` never listens, `late` listens after 30
  * s, `hangs` never gets healthy, and `crashes` fails after 3 s.
  */
+
 import t from 'tap'
 import { presentService } from '../../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../../lib/control/orchestrator/index.js'
 import { resolveServiceOps } from '../../../../../lib/protocol/store/resources/service/decide.js'
+import { newestLevel } from '../../../protocol/store/harness.js'
 import { RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
 const routes = [{ host: 'web.test' }]
-const simWith = (shape = {}, options = {}) => new RolloutSimulation({ replicas: 3, routes, ...shape }, { level: 6, ...options })
+const simWith = (shape = {}, options = {}) => new RolloutSimulation({ replicas: 3, routes, ...shape }, { ...options })
 /**
  * How each earlier version was judged, oldest first: `good` (a rollback may return to it), `failed`, or `unproven` if it was
  * replaced during its trial.
@@ -66,7 +68,7 @@ t.test('a first version is not good before it listens', async (t) => {
 
 t.test('a version that was good at level 5 stays good, and a rollback returns to it', async (t) => {
   const sim = simWith({}, { first: 'deaf', level: 5 })
-  sim.apply({ op: 'cluster.level', level: 6 })
+  sim.apply(newestLevel)
   t.equal(sim.run().deploy('crashes').run().rollout.phase, 'rolled-back')
   t.same(verdicts(sim), ['good', 'failed'])
 })

@@ -6,17 +6,15 @@
  * tasks' commands. `hangs` never gets healthy, `crashes` fails after 3 s, and `exits` completes after 1 s. `sim.silence` fakes
  * what the leader knows of the nodes' reports, and `served` makes updates start-first.
  */
+
 import t from 'tap'
+import { releaseLevel } from '../../../../../lib/base/version.js'
 import { presentService } from '../../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../../lib/control/orchestrator/index.js'
 import { instantReports } from '../../../../../lib/model/tasks/reports.js'
 import type { Task } from '../../../../../lib/model/tasks/task.js'
 import { RolloutSimulation, restoreOps, served, stopOps } from './simulation.js'
 
-/**
- * The cluster's feature level, which selects the behaviour of a release. From level 5, a version must have run to count as good.
- */
-const level = 5
 /** How each earlier version was judged, oldest first. */
 const verdicts = ({ web }: RolloutSimulation) => web.kept?.map(({ verdict }) => verdict)
 const phaseOf = ({ tables, web }: RolloutSimulation) => presentService(tables, web).rollout?.phase
@@ -35,7 +33,7 @@ for (const [loss, lose] of Object.entries(losses)) {
         ['hangs', 'rolled-back'],
         ['v2', 'completed'],
       ] as const) {
-        const sim = new RolloutSimulation(shape, { nodes: 1, level }).deploy(command).run(1_000)
+        const sim = new RolloutSimulation(shape, { nodes: 1 }).deploy(command).run(1_000)
         const { id } = sim.named('n1')
         lose(sim, id)
         t.equal(sim.run().rollout.phase, 'updating')
@@ -47,7 +45,7 @@ for (const [loss, lose] of Object.entries(losses)) {
 }
 
 t.test('time before a node has reported to a new leader does not prove a version', async (t) => {
-  const sim = new RolloutSimulation({}, { nodes: 1, level }).deploy('v2').run(1_000)
+  const sim = new RolloutSimulation({}, { nodes: 1 }).deploy('v2').run(1_000)
   sim.silence = Object.assign(() => 0, { isUnreported: () => true })
   t.equal(sim.run(20_000).rollout.phase, 'updating')
   sim.observe(sim.running(sim.id)[0] as Task, 'failed', 'the peer restarted')
@@ -56,7 +54,7 @@ t.test('time before a node has reported to a new leader does not prove a version
 })
 
 t.test('a rollout without replicas is pending, and the first tasks decide it', async (t) => {
-  const sim = new RolloutSimulation({}, { level }).deploy('v1', { replicas: 0 }).run().deploy('v2', { replicas: 0 }).run()
+  const sim = new RolloutSimulation({}).deploy('v1', { replicas: 0 }).run().deploy('v2', { replicas: 0 }).run()
   t.equal(phaseOf(sim), 'pending')
   sim.deploy('hangs', { replicas: 0 }).run()
   t.strictSame(verdicts(sim), ['good', 'unproven'])
@@ -74,18 +72,14 @@ t.test('a first version is good only if it has run', async (t) => {
     [{ replicas: 0 }, 'v1', 'unproven'],
     [{ placement: { constraints: ['node.labels.a == 1'] } }, 'v1', 'unproven'],
   ] as const)
-    t.strictSame(
-      verdicts(new RolloutSimulation(shape, { first, level }).deploy('v2')),
-      [verdict],
-      `${first} ${JSON.stringify(shape)}`,
-    )
-  const restored = new RolloutSimulation({}, { level })
+    t.strictSame(verdicts(new RolloutSimulation(shape, { first }).deploy('v2')), [verdict], `${first} ${JSON.stringify(shape)}`)
+  const restored = new RolloutSimulation({})
   restored.apply(...restoreOps(restored.tables, restored.id))
   t.strictSame(verdicts(restored.deploy('v2')), ['good'], 'the proof outlives the tasks')
 })
 
 t.test('a version that is replaced during its trial does not displace the last good version', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 1 }, { level }).deploy('v2').run(2_000)
+  const sim = new RolloutSimulation({ replicas: 1 }).deploy('v2').run(2_000)
   t.strictSame(sim.serving, ['v2'])
   sim.deploy('crashes').run()
   t.strictSame([verdicts(sim), sim.serving], [['good', 'unproven', 'failed'], ['v1']])
@@ -94,8 +88,8 @@ t.test('a version that is replaced during its trial does not displace the last g
 t.test('a paused version is good only once an unresponsive node can no longer hide its crash', async (t) => {
   // Columns: the feature level, how long the rollout of v2 stays paused before v3 replaces it, and the verdict on v2.
   for (const [level, pausedMs, verdict] of [
-    [8, 6_000, 'unproven'],
-    [8, 40_000, 'good'],
+    [releaseLevel, 6_000, 'unproven'],
+    [releaseLevel, 40_000, 'good'],
     [7, 6_000, 'good'],
   ] as const) {
     const sim = new RolloutSimulation({ replicas: 1 }, { level }).deploy('v2').run(1_000).steer('pause').run(pausedMs)
@@ -103,13 +97,13 @@ t.test('a paused version is good only once an unresponsive node can no longer hi
   }
 })
 
-t.test('below level 5 versions are judged as older managers judge them', async (t) => {
+t.test('log entries below level 5 judge versions by the old rule', async (t) => {
   const sim = new RolloutSimulation({ replicas: 0 }, { level: 4 }).deploy('v2')
-  t.strictSame([verdicts(sim), new RolloutSimulation({}, { level: 4 }).web.provenVersion], [['good'], undefined])
+  t.strictSame(verdicts(sim), ['good'])
 })
 
 t.test('a global service whose new constraints suit no node is rolled back', async (t) => {
-  const sim = new RolloutSimulation({ mode: 'global' }, { level }).deploy('v2', {
+  const sim = new RolloutSimulation({ mode: 'global' }).deploy('v2', {
     placement: { constraints: ['node.labels.a == 1'] },
   })
   t.strictSame([sim.run().rollout.phase, sim.serving], ['rolled-back', ['v1', 'v1', 'v1']])
@@ -117,15 +111,13 @@ t.test('a global service whose new constraints suit no node is rolled back', asy
 
 t.test('a rollout pauses if crash loops and minRunning block its progress, even with onFailure: continue', async (t) => {
   const shape = { replicas: 3, update: { onFailure: 'continue' as const }, availability: { minRunning: 2 } }
-  const sim = new RolloutSimulation(shape, { level }).deploy('crashes').run(0)
+  const sim = new RolloutSimulation(shape).deploy('crashes').run(0)
   sim.observe(sim.running(sim.id)[1] as Task, 'failed')
   t.match(sim.run().rollout, { phase: 'paused', reason: /no progress/ })
 })
 
 t.test('changing labels or replicas does not resume a rollout that a failure has paused', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }, { level })
-    .deploy('hangs')
-    .run()
+  const sim = new RolloutSimulation({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }).deploy('hangs').run()
   t.strictSame(sim.deploy('hangs', { labels: { a: '1' } }).run().serving, ['v1', 'v1', 'v1'])
   t.equal(sim.deploy('hangs', { replicas: 6 }).run().serving.length, 5)
   t.equal(sim.rollout.phase, 'paused')
@@ -133,10 +125,10 @@ t.test('changing labels or replicas does not resume a rollout that a failure has
 
 t.test('a plain rollback skips an abandoned version, unless no version was ever good', async (t) => {
   const back = (sim: RolloutSimulation) => requestedRollback(sim.tables, sim.web, undefined)
-  t.match(back(new RolloutSimulation({ replicas: 2 }, { level }).deploy('v2').run(1_000).deploy('v3').run()), {
+  t.match(back(new RolloutSimulation({ replicas: 2 }).deploy('v2').run(1_000).deploy('v3').run()), {
     rollback: { to: 1 },
   })
-  t.match(back(new RolloutSimulation({ replicas: 0 }, { level }).deploy('v2').deploy('v3')), { rollback: { to: 2 } })
+  t.match(back(new RolloutSimulation({ replicas: 0 }).deploy('v2').deploy('v3')), { rollback: { to: 2 } })
 })
 
 /** From now on, the leader has no newer report of these nodes. */
@@ -155,7 +147,7 @@ t.test('a monitor period without a report completes no slot, stops no old task a
     [{ replicas: 1, ...served }, ['v1', 'v2']],
     [{ replicas: 2, ...served, update: { canary: { promote: 1_000 } } }, ['v1', 'v2', 'v1']],
   ] as const) {
-    const sim = stall(new RolloutSimulation(shape, { level: 7 }).deploy('v2').run(1_000)).run(20_000)
+    const sim = stall(new RolloutSimulation(shape).deploy('v2').run(1_000)).run(20_000)
     t.strictSame([sim.rollout.phase, sim.rollout.done, sim.serving], ['updating', 0, serving])
     t.match(sim.rollout.reason, /waits for node n\d to report|starts 1 canary/)
     sim.silence = () => 0
@@ -165,23 +157,15 @@ t.test('a monitor period without a report completes no slot, stops no old task a
 
 t.test('without a report, a first version is not proven, and a replaced version is not good', async (t) => {
   t.equal(
-    stall(new RolloutSimulation({ replicas: 0 }, { level: 7 }))
+    stall(new RolloutSimulation({ replicas: 0 }))
       .deploy('v1', { replicas: 1 })
       .run().web.provenVersion,
     undefined,
   )
-  t.strictSame(
-    verdicts(
-      stall(new RolloutSimulation({}, { level: 7 }))
-        .deploy('v2')
-        .run(20_000)
-        .deploy('v3'),
-    ),
-    ['good', 'unproven'],
-  )
+  t.strictSame(verdicts(stall(new RolloutSimulation({})).deploy('v2').run(20_000).deploy('v3')), ['good', 'unproven'])
 })
 
 t.test('a stalled node whose task has passed its monitor period holds up no other slot', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 2 }, { level: 7 }).deploy('v2').run(7_000)
+  const sim = new RolloutSimulation({ replicas: 2 }).deploy('v2').run(7_000)
   t.equal(stall(sim, [sim.running(sim.id)[0]?.node ?? '']).run().rollout.phase, 'completed')
 })

@@ -4,14 +4,13 @@
  * and moves tasks to their desired states.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../../lib/base/version.js'
 import { isResting, skippedPlans } from '../../../../../lib/control/orchestrator/rollout/resting-service.js'
 import { instantReports } from '../../../../../lib/model/tasks/reports.js'
 import { BenchCluster } from '../bench-cluster.js'
 import { checkSkippedPlans } from './skipped-plans.js'
 
 function settled() {
-  const cluster = new BenchCluster({ level: releaseLevel })
+  const cluster = new BenchCluster()
   const [node, id] = [cluster.node('n1'), cluster.service('web', { replicas: 2 })]
   cluster.settleWithin()
   // `reports` says up to what time each node has reported on its tasks. With `instantReports`, all are up to date.

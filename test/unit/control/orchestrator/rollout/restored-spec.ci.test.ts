@@ -1,15 +1,17 @@
 /**
  * Tests which spec a rollback restores. A write that needs new tasks, such as a new command, creates a version; other writes only
  * change settings. A rollback reverts what was written together with the abandoned version, but keeps settings that were changed
- * separately. After a failure or an abort it also keeps that version's "guards": access rules on a route, such as `allow`. An
+ * separately. Unless it is told to revert them, it also keeps that version's "guards": access rules on a route, such as `allow`. An
  * "open" route has none.
  *
  * `RolloutSimulation` simulates a cluster with the one service `sim.web`. The command `crashes` fails, which causes an automatic
  * rollback.
  */
+
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
+import { releaseLevel } from '../../../../../lib/base/version.js'
 import { decode, encode } from '../../../../../lib/base/wire/codec.js'
 import { requestedAbort, requestedRollback } from '../../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
@@ -20,7 +22,7 @@ import { RolloutSimulation } from './simulation.js'
 
 type Fields = Partial<ServiceSpec>
 /**
- * A write of these fields, or a rollback to this version. `back` rolls back to the previous version, `abort` aborts the rollout,
+ * A write of these fields, or a rollback to this version that reverts guards. `back` rolls back to the previous version, `abort` aborts the rollout,
  * and `settle` lets it finish.
  */
 type Step = Fields | number | 'back' | 'abort' | 'settle'
@@ -32,12 +34,13 @@ function play(sim: RolloutSimulation, ...steps: readonly Step[]): RolloutSimulat
     else if (step === 'abort') sim.apply(...resolveServiceOps(tables, [requestedAbort(tables, web)]))
     else if (typeof step === 'object')
       sim.apply(...resolveServiceOps(tables, [{ op: 'service.update', id, spec: { ...web.spec, ...step } }]))
-    else sim.apply(...resolveServiceOps(tables, [requestedRollback(tables, web, step === 'back' ? undefined : step)]))
+    else if (step === 'back') sim.apply(...resolveServiceOps(tables, [requestedRollback(tables, web, undefined)]))
+    else sim.apply(...resolveServiceOps(tables, [requestedRollback(tables, web, step, { revertAccessRules: true })]))
   }
   return sim
 }
 
-const start = (first: Fields, level = 6) => new RolloutSimulation(first as never, { level })
+const start = (first: Fields, level = releaseLevel) => new RolloutSimulation(first as never, { level })
 const { task } = start({}).web.spec
 const withCommand = (word: string) => ({ task: { ...task, command: [word] } })
 const [v1, v2, v3, bad] = [withCommand('v1'), withCommand('v2'), withCommand('v3'), withCommand('crashes')]
@@ -73,7 +76,8 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
   'a later guard stays': [open, [v2, guarded, 'back'], guarded],
   'a later guard outlasts a failure': [open, [bad, guarded, 'settle'], guarded],
   'other later settings stay': [{}, [v2, otherSettings, 'abort'], otherSettings],
-  'settings of the same write go back': [open, [{ ...v2, ...otherSettings, ...guarded }, 'back'], {}],
+  'settings of the same write go back, except guards': [open, [{ ...v2, ...otherSettings, ...guarded }, 'back'], guarded],
+  'a guard of the same write goes back on request': [open, [{ ...v2, ...guarded }, 1], {}],
   'a failure leaves the guard of the same write': [open, [{ ...bad, ...route({ allow, compress: true }) }, 'settle'], guarded],
   'a failure brings a removed guard back': [guarded, [{ ...bad, ...open }, 'settle'], {}],
   'a guarded path does not fall to an open route': [open, [{ ...v2, ...admin }, 'abort'], admin],

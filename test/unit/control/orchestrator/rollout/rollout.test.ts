@@ -11,7 +11,6 @@
  * some slots or nodes.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../../lib/base/version.js'
 import type { Task } from '../../../../../lib/model/tasks/task.js'
 import { RolloutSimulation, running, served, stopOps } from './simulation.js'
 
@@ -128,7 +127,7 @@ t.test('a version that fits nowhere stops nothing, reports why, and is rolled ba
 
 t.test('a prepared task misses no deadline while its predecessor takes long to stop', async (t) => {
   const shape = { replicas: 1, update: { order: 'stop-first' }, task: { stopGraceMs: 900_000 } } as const
-  const sim = new RolloutSimulation(shape, { first: 'streams', level: 8 }).deploy('v2').run(1_800_000)
+  const sim = new RolloutSimulation(shape, { first: 'streams' }).deploy('v2').run(1_800_000)
   t.strictSame([sim.rollout.phase, sim.serving], ['completed', ['v2']])
 })
 
@@ -156,8 +155,7 @@ t.test('a stop and a start during a pause return each slot to the version that i
       .map(({ specVersion }) => specVersion)
   }
   for (const order of ['start-first', 'stop-first'] as const) {
-    const simWith = (replicas: number) =>
-      new RolloutSimulation({ ...served, replicas, update: { order, onFailure: 'pause' } }, { level: 8 })
+    const simWith = (replicas: number) => new RolloutSimulation({ ...served, replicas, update: { order, onFailure: 'pause' } })
     t.strictSame(restarted(simWith(1).deploy('missing').run()), [1], `${order}: the successor has failed`)
     t.strictSame(restarted(simWith(1).deploy('pulls').run(1_000).steer('pause').run(1_000)), [1], `${order}: it was given up`)
     const partly = simWith(3).deploy('missing 2 3').run()
@@ -242,7 +240,7 @@ t.test('a rollout waits for the rollout of its dependency, then for its pre-depl
 for (const [order, shape] of Object.entries({ 'start-first': served, 'stop-first': {} })) {
   t.test(`${order}: a slot that loses its node during the first trial restarts on its good version`, async (t) => {
     for (const command of ['hangs', 'v2']) {
-      const sim = new RolloutSimulation({ replicas: 2, ...shape }, { level: 5 }).deploy(command).run(1_000)
+      const sim = new RolloutSimulation({ replicas: 2, ...shape }).deploy(command).run(1_000)
       sim.apply(...stopOps(sim.tables, sim.named('n2').id))
       t.equal(sim.run(2_000).serving.at(-1), 'v1')
       t.strictSame(sim.run().serving, all(command === 'v2' ? 'v2' : 'v1', 2))
@@ -252,7 +250,7 @@ for (const [order, shape] of Object.entries({ 'start-first': served, 'stop-first
 
 t.test('after a reboot of the only node during the first trial, only one slot tries the new version', async (t) => {
   for (const [order, shape] of Object.entries(orders)) {
-    const sim = new RolloutSimulation({ ...shape, replicas: 3 }, { nodes: 1, level: 8 }).deploy('hangs').run(1_000)
+    const sim = new RolloutSimulation({ ...shape, replicas: 3 }, { nodes: 1 }).deploy('hangs').run(1_000)
     const { id } = sim.named('n1')
     sim.apply(...stopOps(sim.tables, id))
     sim.run(5_000).nodeState(id, 'ready')
@@ -271,7 +269,7 @@ t.test('a slot whose node is lost, and which fits nowhere else, holds no update 
   for (const [name, shape] of Object.entries(shapes))
     for (const slot of [1, 2, 3])
       for (const loss of ['stop', 'crash']) {
-        const sim = new RolloutSimulation({ ...shape, replicas: 3, placement: { maxPerNode: 1 } }, { level: 8 })
+        const sim = new RolloutSimulation({ ...shape, replicas: 3, placement: { maxPerNode: 1 } })
         const node = sim.inSlot(sim.id, slot)[0]?.node ?? ''
         if (loss === 'stop') sim.apply(...stopOps(sim.tables, node))
         else sim.nodeState(node, 'down')
@@ -282,7 +280,7 @@ t.test('a slot whose node is lost, and which fits nowhere else, holds no update 
 })
 
 t.test('a waiting slot does not take the capacity that an update frees for another', async (t) => {
-  const sim = new RolloutSimulation({ replicas: 3, placement: { maxPerNode: 1 } }, { level: 8 })
+  const sim = new RolloutSimulation({ replicas: 3, placement: { maxPerNode: 1 } })
   sim.apply(...stopOps(sim.tables, sim.named('n1').id))
   sim.run(1_000).deploy('crashes').run()
   t.strictSame([...sim.tables.taskCounts(sim.id).pending], [2], 'the waiting slot is now one whose last node is up')
@@ -292,7 +290,7 @@ t.test('a waiting slot does not take the capacity that an update frees for anoth
 t.test('on a full cluster, a failed version leaves its capacity to the rollback and not to a waiting service', async (t) => {
   const task = { resources: { reserve: { cpus: 1 } } }
   for (const command of ['crashes', 'missing', 'exits', 'hangs']) {
-    const sim = new RolloutSimulation({ replicas: 1, task }, { nodes: 1, cpus: 1, level: 8 })
+    const sim = new RolloutSimulation({ replicas: 1, task }, { nodes: 1, cpus: 1 })
     const other = sim.service('other', running('v1', { task }))
     sim.run(1_000).deploy(command).run()
     t.strictSame([sim.rollout.phase, sim.serving, sim.running(other)], ['rolled-back', ['v1'], []], command)
@@ -301,7 +299,7 @@ t.test('on a full cluster, a failed version leaves its capacity to the rollback 
 
 t.test('on a full cluster, a task that is rejected again and again keeps its capacity for the fix', async (t) => {
   const task = { resources: { reserve: { cpus: 1 } } }
-  const sim = new RolloutSimulation({ replicas: 1, task, update: { onFailure: 'pause' } }, { nodes: 1, cpus: 1, level: 8 })
+  const sim = new RolloutSimulation({ replicas: 1, task, update: { onFailure: 'pause' } }, { nodes: 1, cpus: 1 })
   const other = sim.service('other', running('v1', { task }))
   sim.run(1_000).deploy('missing').run()
   t.strictSame([sim.rollout.phase, sim.deploy('v3').run().serving, sim.running(other)], ['paused', ['v3'], []])
@@ -309,9 +307,7 @@ t.test('on a full cluster, a task that is rejected again and again keeps its cap
 
 t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
   for (const isPaused of [false, true]) {
-    const sim = new RolloutSimulation({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] })
-      .deploy('hangs')
-      .run(1_000)
+    const sim = new RolloutSimulation({ replicas: 2, task: { image: 'web' } }, { drivers: ['docker'] }).deploy('hangs').run(1_000)
     const [{ id }, [retained]] = [sim.named('n2'), sim.running(sim.id)]
     if (isPaused) sim.steer('pause')
     sim.apply({ op: 'node.status', id, state: 'down', message: 'stopped; its containers keep running' })
@@ -329,7 +325,7 @@ t.test(
       ['v1', 'v1'],
       ['missing n3', 'pulls'],
     ] as const) {
-      const sim = new RolloutSimulation({ replicas: 2 }, { first, level: 5 })
+      const sim = new RolloutSimulation({ replicas: 2 }, { first })
       sim.apply({ op: 'node.update', id: sim.named('n1').id, availability: 'pause' })
       sim.deploy('pulls 1').run(1_000)
       sim.apply(...stopOps(sim.tables, sim.named('n2').id))
@@ -341,7 +337,7 @@ t.test(
 
 t.test('a lone replica that loses its node during a trial returns on its good version', async (t) => {
   const lost = (shape = {}): RolloutSimulation => {
-    const sim = new RolloutSimulation({ ...served, replicas: 1, ...shape }, { level: 8 })
+    const sim = new RolloutSimulation({ ...served, replicas: 1, ...shape })
     const node = sim.running(sim.id)[0]?.node ?? ''
     for (const { id } of sim.tables.nodes()) if (id !== node) sim.apply({ op: 'node.update', id, availability: 'pause' })
     sim.deploy('hangs').run(1_000).nodeState(node, 'down')
@@ -377,7 +373,7 @@ t.test('one outage of an engine fails no version, even if it ends two attempts',
     [['rejected', 'rejected'], 'completed'],
     [['failed', 'failed'], 'rolled-back'],
   ] as const) {
-    const sim = new RolloutSimulation({ update: { order: 'stop-first' } }, { nodes: 1, level: 5 }).deploy('v2').run(250)
+    const sim = new RolloutSimulation({ update: { order: 'stop-first' } }, { nodes: 1 }).deploy('v2').run(250)
     for (const state of ends) {
       const task = sim.inSlot(sim.id, 1).at(-1)?.handle ?? 0
       sim.apply({ op: 'tasks.observe', updates: [{ task, state, message: 'its Docker engine stopped or restarted' }] })
@@ -388,7 +384,7 @@ t.test('one outage of an engine fails no version, even if it ends two attempts',
 })
 
 t.test('a version that kills the engine during every preparation fails', async (t) => {
-  const sim = new RolloutSimulation({ update: { order: 'stop-first' } }, { nodes: 1, level: 5 }).deploy('v2').run(250)
+  const sim = new RolloutSimulation({ update: { order: 'stop-first' } }, { nodes: 1 }).deploy('v2').run(250)
   for (let attempt = 0; attempt < 3; attempt++) {
     sim.nowMs += 10_000
     const task = sim.inSlot(sim.id, 1).at(-1)?.handle ?? 0
@@ -403,7 +399,7 @@ t.test('a version that kills the engine during every preparation fails', async (
 
 t.test('an exit with 0 before a long restart delay does not replace a health check', async (t) => {
   const shape = { replicas: 1, restart: { delayMs: 60_000 }, task: { command: ['exits'], health: { command: ['true'] } } }
-  const sim = new RolloutSimulation(shape, { level: releaseLevel, first: 'exits' })
+  const sim = new RolloutSimulation(shape, { first: 'exits' })
   const dependents = (['service_started', 'service_healthy'] as const).map((condition, at) =>
     sim.service(`app${at}`, { replicas: 1, dependsOn: [{ service: 'web', condition }] }),
   )

@@ -14,7 +14,7 @@ import { RolloutSimulation, served, stopOps } from './simulation.js'
 
 class ShutdownSimulation extends RolloutSimulation {
   constructor(shape: ServiceShape, options: ConstructorParameters<typeof RolloutSimulation>[1] = {}) {
-    super(shape, { level: 7, ...options })
+    super(shape, { ...options })
   }
 
   get runningNodes(): readonly (string | undefined)[] {

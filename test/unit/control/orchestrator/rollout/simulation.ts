@@ -1,9 +1,9 @@
 /**
- * The harness for rollout tests: the real store tables and planners, by default at feature level 3, with simulated workers and
- * time. The first word of a task's command decides how the task behaves; see `nextReport`.
+ * The harness for rollout tests: the real store tables and planners, with simulated workers and time. The first word of a
+ * task's command decides how the task behaves; see `nextReport`.
  */
 
-import assert from 'node:assert/strict'
+import { releaseLevel } from '../../../../../lib/base/version.js'
 import {
   arrivalOps,
   arrivalsOf,
@@ -94,16 +94,16 @@ export class RolloutSimulation extends BenchCluster {
 
   constructor(
     shape: ServiceShape,
-    { nodes = 3, first = 'v1', level = 3, ...node }: NodeShape & { nodes?: number; first?: string; level?: number } = {},
+    {
+      nodes = 3,
+      first = 'v1',
+      level = releaseLevel,
+      ...node
+    }: NodeShape & { nodes?: number; first?: string; level?: number } = {},
   ) {
     super({ level })
     this.#shape = shape
     this.nodeIds = Array.from({ length: nodes }, (_, index) => this.node(`n${index + 1}`, node))
-    for (const { id, description } of [...this.tables.nodes()]) {
-      assert(description)
-      const software = { version: `0.${level}.0`, level }
-      this.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
-    }
     this.apply(
       ...resolveServiceOps(this.tables, [{ op: 'service.create', id: this.id, spec: specOf('web', running(first, shape)) }]),
     )
@@ -142,7 +142,7 @@ export class RolloutSimulation extends BenchCluster {
   /** Drains a node. Tasks that no other node can take keep running for `holdMs`. */
   drain(name: string, holdMs?: number): this {
     const node = this.named(name)
-    this.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(this.tables, node, undefined, holdMs))
+    this.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(node, undefined, holdMs))
     return this
   }
 

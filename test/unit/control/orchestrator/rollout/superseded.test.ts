@@ -4,7 +4,6 @@
  * `crashes` fails after 3 s, and `wavers` is ready for 1 s only.
  */
 import t from 'tap'
-import { releaseLevel } from '../../../../../lib/base/version.js'
 import { instantReports } from '../../../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../../../lib/model/tasks/task.js'
 import { resolveServiceOps } from '../../../../../lib/protocol/store/resources/service/decide.js'
@@ -16,7 +15,7 @@ import { RolloutSimulation, running } from './simulation.js'
  * cannot start.
  */
 function superseding(command: string): RolloutSimulation {
-  const sim = new RolloutSimulation({ replicas: 1, update: { order: 'stop-first' } }, { level: releaseLevel })
+  const sim = new RolloutSimulation({ replicas: 1, update: { order: 'stop-first' } })
   for (const [op, version] of [
     ['service.create', 'v1'],
     ['service.update', 'v2'],

@@ -4,7 +4,7 @@
  * "note" is metadata in the label of a second volume, from which a lost record can be rebuilt. A pinned snapshot is exempt from
  * retention.
  *
- * `BenchCluster` is a simulated cluster, whose feature `level` selects the behaviour of a release. `mounting(replicas, sources)`
+ * `BenchCluster` is a simulated cluster. `mounting(replicas, sources)`
  * is a spec that mounts these volumes.
  */
 import t from 'tap'
@@ -27,7 +27,7 @@ import { copiesOf } from '../../../../../lib/protocol/store/resources/transfer/q
 import { mounting } from '../../../scheduler/data-cluster.js'
 import { BenchCluster } from '../bench-cluster.js'
 
-const engine = { drivers: ['docker'], supports: 6 }
+const engine = { drivers: ['docker'] }
 const scheduled = (replicas: number, sources: readonly string[], keep: number, cron = '* * * * *') => ({
   ...mounting(replicas, sources),
   placement: { constraints: ['node.hostname==host-home'] },
@@ -35,13 +35,10 @@ const scheduled = (replicas: number, sources: readonly string[], keep: number, c
 })
 
 /** Two nodes: services run on `home`, and their snapshots go to `far`. `holders` names the node of each snapshot of a volume. */
-function site(level = 6) {
-  const cluster = new BenchCluster({ level })
+function site() {
+  const cluster = new BenchCluster()
   const { tables } = cluster
-  const [home, far] = ['home', 'far'].map((name) => cluster.node(name, { ...engine, supports: Math.max(6, level) })) as [
-    string,
-    string,
-  ]
+  const [home, far] = ['home', 'far'].map((name) => cluster.node(name, engine)) as [string, string]
   const plan = () => [...planCopies(tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs })].flatMap(({ ops }) => ops)
   /** Advances by this many minutes, and completes every snapshot that begins. Returns the number of attempts. */
   const minutes = (count: number): number => {
@@ -90,16 +87,14 @@ t.test('a snapshot that is due lets a waiting backup go first, and begins if tha
 })
 
 t.test('every slot of a stopped service keeps its schedule and its retention', async (t) => {
-  for (const level of [5, 6]) {
-    const { cluster, tables, minutes, holders } = site(level)
-    const db = cluster.service('db', scheduled(2, ['db-{{.Task.Slot}}'], 6))
-    minutes(1)
-    cluster.update(db, scheduled(0, ['db-{{.Task.Slot}}'], 6))
-    t.equal(minutes(7), 14)
-    t.same([holders('db-1').length, holders('db-2').length], [6, 6])
-    cluster.apply({ op: 'service.remove', id: db })
-    t.same([minutes(1), keepOf(tables, ['db-1'])], [0, 6], 'the retention outlasts the service')
-  }
+  const { cluster, tables, minutes, holders } = site()
+  const db = cluster.service('db', scheduled(2, ['db-{{.Task.Slot}}'], 6))
+  minutes(1)
+  cluster.update(db, scheduled(0, ['db-{{.Task.Slot}}'], 6))
+  t.equal(minutes(7), 14)
+  t.same([holders('db-1').length, holders('db-2').length], [6, 6])
+  cluster.apply({ op: 'service.remove', id: db })
+  t.same([minutes(1), keepOf(tables, ['db-1'])], [0, 6], 'the retention outlasts the service')
 })
 
 t.test('a shared volume gets one snapshot, with the largest `keep`, after the `before` hook of each service', async (t) => {
@@ -222,12 +217,12 @@ t.test('an engine that starts once without its disk loses neither an undo snapsh
   t.same([tables.dataCopy(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
 })
 
-t.test('the only engine keeps its own scheduled snapshots from level 8, unless a second one is merely away', async (t) => {
+t.test('the only engine keeps its own scheduled snapshots, unless a second one is merely away', async (t) => {
   // The node that gets the first snapshot, or why there is none. The second node has these properties, and is drained.
-  const firstAttempt = (level: number, other: object) => {
-    const cluster = new BenchCluster({ level })
-    cluster.node('home', { ...engine, supports: level })
-    const id = cluster.node('other', { supports: level, ...other })
+  const firstAttempt = (other: object) => {
+    const cluster = new BenchCluster()
+    cluster.node('home', engine)
+    const id = cluster.node('other', other)
     cluster.service('db', scheduled(1, ['rows'], 3))
     cluster.settle()
     cluster.apply({ op: 'node.update', id, availability: 'drain' })
@@ -235,13 +230,12 @@ t.test('the only engine keeps its own scheduled snapshots from level 8, unless a
     const [op] = [...planCopies(cluster.tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs })].flatMap(({ ops }) => ops)
     return op?.op === 'transfer.begin' && (op.failure ?? op.to.nodeName)
   }
-  t.equal(firstAttempt(8, { drivers: ['process'] }), 'home')
-  t.match(firstAttempt(7, { drivers: ['process'] }), /^no other node/)
-  t.match(firstAttempt(8, { drivers: ['docker'] }), /^no other node/)
+  t.equal(firstAttempt({ drivers: ['process'] }), 'home')
+  t.match(firstAttempt({ drivers: ['docker'] }), /^no other node/)
 })
 
 t.test('a pinned snapshot survives the schedule, a full disk and the loss of its record', async (t) => {
-  const { cluster, tables, far, minutes, plan } = site(8)
+  const { cluster, tables, far, minutes, plan } = site()
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)
   const [{ id }] = copiesOf(tables, 'rows') as [DataCopy]
@@ -270,7 +264,7 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
 })
 
 t.test('a snapshot’s metadata is outdated once the snapshot is pinned or unpinned', async (t) => {
-  const { cluster, tables, far, minutes } = site(8)
+  const { cluster, tables, far, minutes } = site()
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)
   const [{ id }] = copiesOf(tables, 'rows') as [DataCopy]

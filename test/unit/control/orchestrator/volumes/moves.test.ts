@@ -5,7 +5,7 @@
  * for deletion.
  *
  * The tables, the planners and the scheduler are real; the disks and the leader's controller are simulated.
- * `mounting(replicas, sources)` is a spec that mounts these volumes, and `clusterOfThree` takes a feature level.
+ * `mounting(replicas, sources)` is a spec that mounts these volumes.
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
@@ -26,7 +26,7 @@ import { runPlanner } from '../run-planner.js'
 function play(seed: number): readonly string[] {
   const random = seededRandom(seed)
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T
-  const { cluster, nodes } = clusterOfThree(5)
+  const { cluster, nodes } = clusterOfThree()
   const { tables } = cluster
   const [db, tool] = [cluster.service('db', mounting(1, ['aa', 'bb'])), cluster.service('tool', mounting(1, ['bb']))]
   cluster.settle()
@@ -191,7 +191,7 @@ t.test('under faults a move never has two writers, never starts a task on partia
 
 t.test('a move deletes the source volumes, but keeps bind-mounted directories', async (t) => {
   for (const sources of [['aa', '/srv/bb'], ['/srv/bb']]) {
-    const { cluster } = clusterOfThree(5)
+    const { cluster } = clusterOfThree()
     const { tables } = cluster
     cluster.service('db', mounting(1, sources))
     cluster.settle()

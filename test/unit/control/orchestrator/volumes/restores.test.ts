@@ -16,7 +16,7 @@ import { opsAfterTransferFailure, workOf } from '../../../../../lib/control/orch
 import type { TransferDeps } from '../../../../../lib/features/volumes/transfers/begin.js'
 import { routeOf } from '../../../../../lib/features/volumes/transfers/locations.js'
 import { restorePlan } from '../../../../../lib/features/volumes/transfers/restore-plan.js'
-import { lackWithoutUndo, withSafeguards } from '../../../../../lib/features/volumes/transfers/safeguards.js'
+import { lackWithoutUndo } from '../../../../../lib/features/volumes/transfers/safeguards.js'
 import { undoRetentionMs, warningGraceMs } from '../../../../../lib/model/data/restore.js'
 import { type DataCopy, isActive, type Transfer } from '../../../../../lib/model/data/transfer.js'
 import { undoCopyOf } from '../../../../../lib/protocol/store/resources/transfer/legs.js'
@@ -33,8 +33,8 @@ const keyOf = ({ source, part, folder }: DataPlace): string => [source, part ?? 
  * A service that fills its node mounts `aa` and `bb`, of 100 MiB each. Another node has their snapshot `c`. `data` is the content
  * of each volume, and `now()` is the current record of the restore, whose id is `r`.
  */
-function setUp({ level = 6, freeMiB = 1_000 } = {}) {
-  const { cluster } = clusterOfThree(level)
+function setUp({ freeMiB = 1_000 } = {}) {
+  const { cluster } = clusterOfThree()
   const { tables } = cluster
   const reserve = { memoryBytes: [...tables.nodes()][0]?.description?.resources.memoryBytes ?? 0 }
   const names = ['aa', 'bb']
@@ -137,8 +137,6 @@ t.test('lost volumes are restored together, and intact ones only with `all` and 
   t.match(await plan('aa'), { names: ['aa', 'bb'], safeguards: { saved: { length: 1 } } })
   t.same((await plan('bb', { force: false })).names, ['bb'])
   await t.rejects(plan('bb', { all: true, force: false }), /already has a volume aa/)
-  await t.rejects(setUp({ level: 5 }).plan('aa'), /volume aa without the volume bb needs feature level 6/)
-  t.notOk((await setUp({ level: 5 }).plan('aa', { all: true })).safeguards)
 })
 
 t.test('a restore is refused if its snapshot is gone or the disk is too small', async (t) => {
@@ -228,18 +226,6 @@ t.test("a restore that reads from the copy's node puts the old data back when th
   playTo('the end')
   settle()
   t.same([now().phase, data.get('aa'), runs()], ['failed', 'old aa', true])
-})
-
-t.test('an archive is refused if the tasks that mount the uploaded folder would see none of it', async (t) => {
-  const { deps, cluster, owner, data, plan } = setUp()
-  // A folder that a deploy has uploaded. Tasks see only its subfolder `skein-content`, so an imported archive must contain that.
-  const name = '/skein-files/shop/uploads@app.1'
-  cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(owner) })
-  const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
-  data.set('skein-copy-u/0', '')
-  await t.rejects(withSafeguards(deps, ofUpload, []), /would see none of this archive/)
-  data.set('skein-copy-u/0/skein-content', '')
-  await t.resolves(withSafeguards(deps, ofUpload, []))
 })
 
 t.test('a disk that fills after the first space check fails the restore before a task stops', async (t) => {

@@ -22,7 +22,7 @@ const sent: Mount = { type: 'files', source: './nginx.conf', copy, target: '/con
 
 /** A running task with such a mount. `check(isData)` records its node's report of whether the copy has changed. */
 function running() {
-  const { cluster } = clusterOfThree(5)
+  const { cluster } = clusterOfThree()
   const { tables } = cluster
   cluster.service('web', { replicas: 1, task: { image: 'web', mounts: [sent] } })
   cluster.settle()

@@ -8,8 +8,8 @@ import type { Transfer } from '../../../../../lib/model/data/transfer.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 t.test('a large pass is followed by another early one only if a task may have written meanwhile', async (t) => {
-  // A simulated cluster at feature level 5, with one running task that mounts the volume `used`.
-  const { cluster } = clusterOfThree(5)
+  // A simulated cluster with one running task that mounts the volume `used`.
+  const { cluster } = clusterOfThree()
   cluster.service('db', mounting(1, ['used']))
   cluster.settle()
   const after = (name: string, passes: number, changedBytes: number): boolean =>

@@ -2,7 +2,7 @@
  * Tests how a stack file sets a mount's backup mode, and how the leader plans a backup with it. The modes are `pause` (the
  * default: pause the writers for a snapshot), `live` (read it in use), `command` (store a command's output) and `skip`.
  *
- * `clusterOfThree(level)` is a simulated cluster at that feature level (the features that all managers support).
+ * `clusterOfThree` is a simulated cluster.
  * `mounting(replicas, sources)` describes a service that mounts the sources at /0, /1 and so on.
  */
 import t from 'tap'
@@ -18,7 +18,6 @@ import {
 import { parseStack } from '../../../../../lib/features/stacks/compose/index.js'
 import type { BackupMode, MountBackup } from '../../../../../lib/model/data/backup-mode.js'
 import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
-import { newestFieldOf } from '../../../../../lib/model/spec/spec-level.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 const modesOf = (modes: readonly BackupMode[]) =>
@@ -26,7 +25,7 @@ const modesOf = (modes: readonly BackupMode[]) =>
 
 /** Creates the services s0, s1 and so on, each from its mounts' sources and their modes. */
 function clusterWith(...services: (readonly [sources: readonly string[], modes: readonly BackupMode[]])[]) {
-  const { cluster } = clusterOfThree(7)
+  const { cluster } = clusterOfThree()
   for (const [at, [sources, modes]] of services.entries()) {
     cluster.service(`s${at}`, { ...mounting(1, sources), backupModes: modesOf(modes) })
     cluster.settle()
@@ -48,10 +47,8 @@ t.test('a stack file names a mount by its volume or its path, and needs no cron'
     { target: '/up', mode: 'live' },
   ])
   t.equal(spec?.backup, undefined)
-  // `newestFieldOf` gives the field that needs the highest feature level. A mode for an unnamed volume needs level 8.
-  for (const path of ['/own', '/anonymous'])
-    t.match(read(`{volumes: {${path}: live}}`).services.map(newestFieldOf), [{ level: 8 }], `a mode binds ${path}`)
-  t.same(spec && newestFieldOf(spec), { path: 'backupModes', level: 7 })
+  for (const target of ['/own', '/anonymous'])
+    t.match(read(`{volumes: {${target}: live}}`).services, [{ backupModes: [{ target, mode: 'live' }] }])
   t.match(read('{cron: "@daily", volumes: {data: skip}}').services, [
     { backup: { cron: '@daily' }, backupModes: [{ mode: 'skip' }] },
   ])

@@ -1,6 +1,6 @@
 /**
  * Tests which data the leader includes in an off-site backup. A binding records which node has a volume or directory.
- * `clusterOfThree(level)` is a simulated cluster at that feature level, and `mounting(replicas, sources)` describes a service
+ * `clusterOfThree` is a simulated cluster, and `mounting(replicas, sources)` describes a service
  * with those mounts.
  */
 import t from 'tap'
@@ -24,7 +24,7 @@ t.test('every writable mount is backed up, or else reported with the reason', as
     [{ type: 'volume', source: 'of-{{.Node.Hostname}}' }, /bound to no node/],
     [{ type: 'bind', source: '/srv/files' }, /^\/srv\/files is a path of the host/],
   ]
-  const { cluster } = clusterOfThree(6)
+  const { cluster } = clusterOfThree()
   const mounts = cases.map(([mount], at) => ({ ...mount, target: `/${at}` }) as Mount)
   cluster.service('app', { replicas: 1, task: { image: 'app', mounts } })
   cluster.settle()
@@ -37,7 +37,7 @@ t.test('every writable mount is backed up, or else reported with the reason', as
 })
 
 t.test('each slot has its own data, an outer directory holds an inner one, and only writers pause', async (t) => {
-  const { cluster } = clusterOfThree(6)
+  const { cluster } = clusterOfThree()
   cluster.service('db', mounting(2, ['db-{{.Task.Slot}}']))
   cluster.service('files', mounting(1, ['/srv/a/b', '/srv/a', '/srv/ab']))
   cluster.settle()
@@ -59,7 +59,7 @@ t.test('each slot has its own data, an outer directory holds an inner one, and o
 })
 
 t.test("a backup's temporary snapshot is kept after an export's has expired", async (t) => {
-  const { cluster } = clusterOfThree(6)
+  const { cluster } = clusterOfThree()
   cluster.service('db', mounting(1, ['rows']))
   cluster.settle()
   const { node = '', nodeName = '' } = cluster.tables.volume('rows') ?? {}

@@ -14,7 +14,7 @@ import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
  * Backs up the volume of a service `db` with this script, in a simulated cluster, and returns the warnings.
  * @param checkCode The exit code of the check for pipefail.
  */
-async function omissionsOf(script: string, checkCode: number, { cluster } = clusterOfThree(7)) {
+async function omissionsOf(script: string, checkCode: number, { cluster } = clusterOfThree()) {
   const backupModes = [{ target: '/0', mode: 'command', command: ['/bin/sh', '-c', script], file: 'dump' } as const]
   if (!cluster.tables.serviceByName('db')) cluster.service('db', { ...mounting(1, ['rows']), backupModes })
   cluster.settle()
@@ -49,7 +49,7 @@ t.test('a backup warns of a pipeline that has run without pipefail', async (t) =
 })
 
 t.test('with a backup schedule, such a pipeline is listed as a problem until a backup finds pipefail', async (t) => {
-  const deps = clusterOfThree(8)
+  const deps = clusterOfThree()
   const keep = { last: 1, daily: 0, weekly: 0 }
   const schedule = { sealed: Buffer.of(), target: 'here', cron: '@daily', timezone: 'UTC', keep, sinceMs: 0, updatedAtMs: 0 }
   deps.cluster.apply({ op: 'backups.schedule', schedule })

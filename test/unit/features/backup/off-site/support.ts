@@ -2,8 +2,10 @@
  * Helpers for the tests of off-site backups ("runs"): an in-memory object store, and a fake manager that streams the volumes that
  * a test specifies.
  */
+
 import { SkeinError } from '../../../../../lib/base/errors.js'
 import { systemClock } from '../../../../../lib/base/system.js'
+import { releaseLevel } from '../../../../../lib/base/version.js'
 import type { ObjectStore } from '../../../../../lib/features/backup/off-site/target.js'
 import { type BackupRunDeps, writeRun } from '../../../../../lib/features/backup/off-site/write-run.js'
 import { BackupPieceWriter } from '../../../../../lib/features/backup/pieces.js'
@@ -52,8 +54,6 @@ interface Scenario extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock
   readonly before?: readonly string[]
   /** The volumes that are backed up by running a command. */
   readonly awaitingCommands?: readonly string[]
-  /** The cluster's feature level. Volumes are compressed from level 7. */
-  readonly level?: number
   readonly cluster?: string
   /** The cluster from whose backup this one was restored. */
   readonly origin?: string
@@ -62,10 +62,10 @@ interface Scenario extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock
 /** Writes a backup with the real `writeRun`, without delays between retries. */
 export function write(
   target: ObjectStore,
-  { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Scenario = {},
+  { volumes = {}, before, awaitingCommands = [], cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Scenario = {},
 ) {
   const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]
-  const rest = { level, awaitingCommands, withoutData: [], warnings: [], pauses: [], leftOut: [] }
+  const rest = { level: releaseLevel, awaitingCommands, withoutData: [], warnings: [], pauses: [], leftOut: [] }
   const caller = {
     call: async (): Promise<RunPlan> => ({
       cluster,

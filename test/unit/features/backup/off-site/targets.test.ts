@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../../lib/base/errors.js'
 import { resolveTarget } from '../../../../../lib/features/backup/off-site/open-target.js'
-import { parseListPage, textIn } from '../../../../../lib/features/backup/off-site/s3-responses.js'
+import { parseListPage, parseS3Error } from '../../../../../lib/features/backup/off-site/s3-responses.js'
 import { bucketUrl } from '../../../../../lib/features/backup/off-site/s3-target.js'
 
 const env = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hush' }
@@ -64,6 +64,18 @@ t.test(
   },
 )
 
+t.test('a full page of an S3 listing keeps every key as it is', async (t) => {
+  const keys = ['007', ' a ', 'true', '&lt;', ...Array.from({ length: 996 }, (_, at) => `a&b/${at}`)]
+  const rest = '<ETag>&quot;e&quot;</ETag><LastModified>2030-01-01T00:00:00.000Z</LastModified><Size>7</Size>'
+  const entries = keys.map((key) => `<Contents><Key>${key.replace('&', '&amp;')}</Key>${rest}</Contents>`)
+  const keysIn = (inner: string) =>
+    parseListPage(Buffer.from(`<?xml version="1.0"?>\n<ListBucketResult>${inner}</ListBucketResult>`))?.objects.map(
+      ({ key }) => key,
+    )
+  for (let page = 0; page < 3; page++) t.strictSame(keysIn(entries.join('\n')), keys)
+  t.strictSame(keysIn(''), [])
+})
+
 t.test('a page of an S3 listing is parsed completely or not at all', async (t) => {
   const entry =
     '<Contents><Key>a&amp;&#34;&#x27;</Key><LastModified>2030-01-01T00:00:00.000Z</LastModified><Size>7</Size></Contents>'
@@ -75,8 +87,15 @@ t.test('a page of an S3 listing is parsed completely or not at all', async (t) =
   const junk = fc.oneof(fc.string(), fc.stringMatching(/^&#x?[0-9a-f]{1,9};$/))
   const property = fc.property(fc.nat(page.length), junk, (at, text) => {
     const changed = Buffer.concat([page.subarray(0, at), Buffer.from(text), page.subarray(at)])
-    textIn(`<A>${text}</A>`, 'A')
+    parseS3Error(Buffer.from(`<Error><Code>${text}</Code></Error>`))
     return (parseListPage(changed)?.objects ?? []).every(({ sizeBytes }) => Number.isSafeInteger(sizeBytes))
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
+})
+
+t.test("an error's code is found although its body is not strict XML", async (t) => {
+  const error = '<Error><Code>NoSuchKey</Code><Message>a & b</Message></Error>'
+  for (const body of [error, `\n<?xml version="1.0"?>${error}`, `<ErrorResponse>${error}</ErrorResponse>`])
+    t.equal(parseS3Error(Buffer.from(body)).code, 'NoSuchKey', body)
+  for (const body of ['', 'Bad Gateway', '<html><body>502<br></html>']) t.equal(parseS3Error(Buffer.from(body)).code, '', body)
 })

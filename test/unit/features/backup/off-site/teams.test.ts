@@ -47,7 +47,7 @@ t.test('a command that stalls halfway holds up no other namespace, and every arc
       yield { type: 'end' } as const
     }
   const volumes = { 'blog/db': stalling, 'shop/db': prompt('shop/db', 0), 'shop/files': prompt('shop/files', 1) }
-  await write(target, { volumes, level: 6, awaitingCommands: ['blog/db', 'shop/db'] })
+  await write(target, { volumes, awaitingCommands: ['blog/db', 'shop/db'] })
   const { manifest, volume } = await openRun(target, { key })
   const read = await Promise.all(manifest.volumes.map((each) => buffer(volume(each))))
   t.same(

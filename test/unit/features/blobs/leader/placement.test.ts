@@ -16,7 +16,6 @@ import { Tables } from '../../../../../lib/protocol/store/tables.js'
 
 const down = { state: 'down' } as const
 const ephemeral = { isEphemeral: true }
-const older = { description: { software: { version: '0.4.0', level: 4 } } } as Partial<Node>
 
 /** Blobs are named by their digest, and are needed by a pushed tag unless they begin with `loose`. */
 function tablesOf(nodes: Readonly<Record<string, Partial<Node>>>, blobs: Readonly<Record<string, Partial<StoredBlob>>>): Tables {
@@ -39,7 +38,6 @@ t.test('a blob gets two replicas, on nodes with data directories if there are tw
     ['a lone node', { a: {} }, ['a'], [], []],
     ['directories first', { a: {}, b: ephemeral, c: {} }, ['a'], ['c', 'b'], []],
     ['a copy without a directory is replaced', { a: {}, b: ephemeral, c: {} }, ['a', 'b'], ['c'], []],
-    ['an older release holds nothing', { a: {}, b: older }, ['a'], [], []],
     ['a silent holder still counts', { a: {}, b: { state: 'degraded' }, c: {} }, ['a', 'b'], [], []],
     ['a lost holder is replaced, and stays on record until then', { a: {}, b: down, c: {} }, ['a', 'b'], ['c'], []],
     ['then it is dropped', { a: {}, b: down, c: {} }, ['a', 'b', 'c'], [], ['b']],
@@ -100,7 +98,7 @@ t.test('doctor reports lost blobs, and those with one replica where two are poss
   ])
   const [, single] = await findCopies({ checkBlobs: async () => reportBlobs(tablesOf({ a: {}, b: {}, c: down }, blobs)) }, {})
   t.strictSame(single?.reasons, [{ code: 'single-replica', names: ['image y'], more: 0 }], '`server rm` waits on this code')
-  t.strictSame(await describe({ a: {}, b: older }, { x: { holders: ['a'] } }), [])
+  t.strictSame(await describe({ a: {} }, { x: { holders: ['a'] } }), [])
   t.match(await describe({}, Object.fromEntries([...'abcdefg'].map((name) => [name, {}]))), [/image e and 2 more$/])
 })
 

@@ -1,7 +1,7 @@
 /** Tests how durations and memory sizes in Compose files are parsed, and the "did you mean" suggestions for misspelt keys. */
 import fc from 'fast-check'
 import t from 'tap'
-import { nearest } from '../../../../../lib/features/stacks/compose/nearest.js'
+import { meantWord } from '../../../../../lib/features/stacks/compose/fields.js'
 import { parseDurationMs } from '../../../../../lib/features/stacks/compose/values/duration.js'
 import { parseMemoryBytes } from '../../../../../lib/features/stacks/compose/values/memory.js'
 
@@ -70,14 +70,14 @@ t.test('amounts of memory are powers of 1,024 in every spelling', (t) => {
 
 t.test('a near miss finds the word that was meant, and nonsense finds none', (t) => {
   const keys = ['command', 'environment', 'deploy', 'depends_on', 'replicas', 'cpus']
-  t.equal(nearest('enviroment', keys), 'environment')
-  t.equal(nearest('env', keys), 'environment')
-  t.equal(nearest('comand', keys), 'command')
-  t.equal(nearest('Command', keys), 'command')
-  t.equal(nearest('delpoy', keys), 'deploy')
-  t.equal(nearest('replica', keys), 'replicas')
-  t.equal(nearest('cpu', keys), 'cpus')
-  t.equal(nearest('colour', keys), undefined)
-  t.equal(nearest('', keys), undefined)
+  t.equal(meantWord('enviroment', keys), 'environment')
+  t.equal(meantWord('env', keys), 'environment')
+  t.equal(meantWord('comand', keys), 'command')
+  t.equal(meantWord('Command', keys), 'command')
+  t.equal(meantWord('delpoy', keys), 'deploy')
+  t.equal(meantWord('replica', keys), 'replicas')
+  t.equal(meantWord('cpu', keys), 'cpus')
+  t.equal(meantWord('colour', keys), undefined)
+  t.equal(meantWord('', keys), undefined)
   t.end()
 })

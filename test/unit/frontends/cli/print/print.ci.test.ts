@@ -76,6 +76,7 @@ t.test('width counts columns, not code units', (t) => {
     ['🚀', 2],
   ]
   for (const [text, width] of cases) t.equal(widthOf(text), width, text)
+  t.strictSame(['✅', '⭐', '✔', '○'].map(widthOf), [2, 2, 1, 1])
   t.end()
 })
 

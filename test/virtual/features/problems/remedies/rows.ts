@@ -1,4 +1,5 @@
 /** The kinds of problem that print a command, and that can be caused in virtual time. `play.ts` explains the fields. */
+import { minimumLevel } from '../../../../../lib/base/version.js'
 import '../../../../../lib/features/backup/backup-file.js'
 import '../../../../../lib/features/backup/off-site/calls.js'
 import { once } from 'node:events'
@@ -6,17 +7,10 @@ import files from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { createQueue } from '../../../../../lib/features/queues/index.js'
-import {
-  inlineDriver,
-  makeFoundingToken,
-  type RuntimeDriver,
-  restoreBackup,
-  restoreRun,
-  writeBackup,
-} from '../../../../../lib/index.js'
+import { inlineDriver, type RuntimeDriver, restoreBackup, restoreRun, writeBackup } from '../../../../../lib/index.js'
 import { freshDir } from '../../../../cluster/support.js'
 import { leaderOf, split } from '../../../../cluster/test-nodes.js'
-import { freePorts, startCluster } from '../../../support.js'
+import { freePorts, newToken, startCluster } from '../../../support.js'
 import { replaceBuiltIn } from './host-rows.js'
 import type { Row, Scene } from './play.js'
 import { create, taskOf, update } from './specs.js'
@@ -336,9 +330,9 @@ const cluster: readonly Row[] = [
       await scene.peer.stop()
       const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
       const options = {
-        join: `skein://${makeFoundingToken()}@${addresses.join()}`,
+        join: `skein://${newToken()}@${addresses.join()}`,
         expect: 3,
-        labels: { 'skein.hold-level': '9' },
+        labels: { 'skein.hold-level': `${minimumLevel}` },
       }
       await Promise.all(addresses.map((listen) => scene.startManager({ ...options, listen, dir: freshDir(scene.t) })))
     },
@@ -365,7 +359,12 @@ const cluster: readonly Row[] = [
       await scene.peer.stop()
       scene.values.DIR = freshDir(scene.t)
       await scene.startManager({ name: 'm1', dir: scene.values.DIR })
-      const lost = await scene.start({ name: 'm2', dir: freshDir(scene.t), join: await scene.peer.invite('manager') })
+      const lost = await scene.start({
+        name: 'm2',
+        dir: freshDir(scene.t),
+        managers: 2,
+        join: await scene.peer.invite('manager'),
+      })
       await scene.until('both vote', async () => scene.peer.status().quorum.voters === 2)
       await lost.stop()
     },

@@ -1,6 +1,8 @@
 /** The per-client token buckets behind one HTTP route's rate limit, in bounded memory. Pure. */
 import { isIP } from 'node:net'
+import ipaddr from 'ipaddr.js'
 import type { RateLimit } from '../../../../../model/traffic/route-options.js'
+import { parseIPv6 } from '../../ipv6.js'
 
 /** A full table takes about 1 MB. A smaller table forgets more requests when many clients come at once. */
 const defaultClientsMax = 10_000
@@ -69,20 +71,11 @@ export class RateBuckets {
 export function clientOf(address: string): string {
   const plain = address.replace(/%.*/, '')
   const family = isIP(plain)
-  if (family !== 6) return family === 4 ? groupsOf(plain).join() : ''
-  const [head = [], tail = []] = plain.split('::').map(groupsOf)
-  const groups = [...head, ...Array<number>(8 - head.length - tail.length).fill(0), ...tail]
-  return (ipv4Prefixes.includes(groups.slice(0, 6).join()) ? groups.slice(6) : groups.slice(0, 4)).join()
+  if (family !== 6) return family === 4 ? ipaddr.IPv4.parse(plain).octets.join() : ''
+  const parsed = parseIPv6(plain)
+  const hasIPv4 = ipv4Prefixes.some((prefix) => parsed.match(prefix))
+  return hasIPv4 ? parsed.toByteArray().slice(12).join() : parsed.parts.slice(0, 4).join(':')
 }
 
 /** An IPv4 address follows these: mapped (RFC 4291), and translated (RFC 6052). */
-const ipv4Prefixes = ['0:0:0:0:0:ffff', '64:ff9b:0:0:0:0'].map((prefix) => groupsOf(prefix).join())
-
-/** Numbers of 16 bits. */
-function groupsOf(text: string): readonly number[] {
-  return text.split(':').flatMap((part) => {
-    if (!part.includes('.')) return part === '' ? [] : Number.parseInt(part, 16)
-    const [a = 0, b = 0, c = 0, d = 0] = part.split('.').map(Number)
-    return [a * 256 + b, c * 256 + d]
-  })
-}
+const ipv4Prefixes = ['::ffff:0:0/96', '64:ff9b::/96'].map((prefix) => ipaddr.IPv6.parseCIDR(prefix))

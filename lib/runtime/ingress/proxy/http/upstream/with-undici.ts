@@ -3,10 +3,9 @@
  * requests whose body, if any, has fully arrived.
  */
 import type { Socket } from 'node:net'
-import { Duplex } from 'node:stream'
+import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import Client from 'undici/lib/dispatcher/client.js'
-import { ignoreError } from '../../splice.js'
 import { httpLimits } from '../limits.js'
 import { headerOf } from '../messages.js'
 import { ContinueFilter } from './continue-filter.js'
@@ -25,22 +24,6 @@ export const sendWithUndici: UpstreamSender = (connection, { method, path, heade
   const options = { method, path, headers, body, reset: false, servername: 'task' }
   client.dispatch(options, handler)
   return handler
-}
-
-/**
- * Makes undici load its parser now, with a dummy request. It would otherwise read the file at the first real request, when a
- * proxy that has outlived its peer may find it replaced.
- */
-export function loadParser(): void {
-  const connection: Duplex = new Duplex({ read: ignoreError, write: () => connection.destroy() })
-  const handler = {
-    onConnect: ignoreError,
-    onHeaders: () => true,
-    onData: () => true,
-    onComplete: ignoreError,
-    onError: ignoreError,
-  }
-  clientOn(connection).client.dispatch({ method: 'GET', path: '/' }, handler)
 }
 
 function clientOn(connection: Duplex) {

@@ -4,7 +4,6 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { SkeinError } from '../../../../../../lib/base/errors.js'
 import { type LogDeps, retainedLogs } from '../../../../../../lib/control/manager/api/logs/retained-logs.js'
 import type { Task } from '../../../../../../lib/model/tasks/task.js'
 import type { LogRequest, NodeLine } from '../../../../../../lib/protocol/contract/insight/logs.js'
@@ -20,12 +19,12 @@ const line = (slot: number, atMs: number, text: string): NodeLine => ({
 const begin: NodeLine = { mark: 'begin', stream: 'stderr', at: new Date(100), text: '' }
 
 /**
- * Reads from five fake nodes: `good` has a current task, `former` only the logs of a gone task, `older` runs a release that
- * cannot search, `hung` never responds, and `down` is down. Timeouts fire as soon as the responsive nodes have responded.
+ * Reads from five fake nodes: `good` has a current task, `former` only the logs of a gone task, `broken` fails to read
+ * its logs, `hung` never responds, and `down` is down. Timeouts fire as soon as the responsive nodes have responded.
  */
 async function read(request: Partial<LogRequest>): Promise<string[]> {
-  const nodes = ['good', 'former', 'older', 'hung', 'down'].map((id) => ({ id, name: id, state: id === 'down' ? id : 'ready' }))
-  const tasks = ['good', 'older'].map((node, n) => ({ service, slot: n + 1, generation: 1, node, handle: n }) as Task)
+  const nodes = ['good', 'former', 'broken', 'hung', 'down'].map((id) => ({ id, name: id, state: id === 'down' ? id : 'ready' }))
+  const tasks = ['good', 'broken'].map((node, n) => ({ service, slot: n + 1, generation: 1, node, handle: n }) as Task)
   const view = { nodes: () => nodes, node: (id: string) => ({ name: id }), taskById: () => tasks[0] }
   const deps = {
     store: { view: () => view, onChange: () => () => {} },
@@ -42,7 +41,7 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
     // With `kept`, a request asks for all of the service's logs that the node has retained. Without it, it reads one task.
     async *agentLogs(node: string, _id: string, { kept, sinceMs }: LogRequest): AsyncGenerator<NodeLine> {
       if (kept === undefined) return yield line(0, 200, `task on ${node} since ${sinceMs}`)
-      if (node === 'older') throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'kept' })
+      if (node === 'broken') throw new Error('its disk failed')
       if (node === 'hung') await new Promise(() => {})
       yield begin
       if (node === 'good')
@@ -60,7 +59,7 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
 }
 
 const unanswered = [
-  'unanswered older: [skein] older runs an earlier release, which cannot search; upgrade it',
+  'unanswered broken: [skein] broken did not respond: its disk failed',
   'unanswered hung: [skein] hung did not respond: it took over 5 s',
   'unanswered down: [skein] down did not respond: the node is down',
 ]
@@ -70,8 +69,12 @@ t.test('a search queries every node, and names those that did not respond', asyn
   t.same(await read({ grep: 'e', tail: 1 }), ['gone later', ...unanswered])
 })
 
-t.test('a plain read includes nodes of an earlier release, and all gone tasks share one tail limit', async (t) => {
-  t.same(await read({ tail: 1 }), ['listed', 'gone later', 'task on older since undefined'])
+t.test('a plain read names the tasks whose lines are missing, and all gone tasks share one tail limit', async (t) => {
+  t.same(await read({ tail: 1 }), [
+    'listed',
+    'gone later',
+    `[skein] the lines of ${service}.2.1 on broken are unavailable: its disk failed`,
+  ])
 })
 
 t.test('a followed search continues from the time of each node’s response', async (t) => {

@@ -6,7 +6,6 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { withGenerations } from '../../../../../../lib/features/stacks/compose/generations.js'
 import { keysOf } from '../../../../../../lib/features/stacks/compose/service/route-options.js'
 import { parseStack } from '../../../../../../lib/features/stacks/compose/stack.js'
 import { parseRouteFlag, routeText } from '../../../../../../lib/frontends/cli/service-spec/long-flags.js'
@@ -14,6 +13,7 @@ import type { Route, ServiceSpec } from '../../../../../../lib/index.js'
 import { resolveServiceSpec } from '../../../../../../lib/model/spec/resolve-service.js'
 import { haveSameVersion } from '../../../../../../lib/model/spec/spec-change.js'
 import { newestFieldOf } from '../../../../../../lib/model/spec/spec-level.js'
+import { withGenerations } from '../../../../../../lib/model/stacks/generations.js'
 
 function read(keys: object, others: object = {}) {
   const file = { services: { web: { image: 'web', ...keys }, ...others }, secrets: { users: { external: true } } }
@@ -61,10 +61,9 @@ t.test('specs, stack files and flags give the same route, and changing an option
   )
   for (const [name, value] of Object.entries(routeWithAllOptions).slice(1))
     t.same(newestFieldOf(specOf({ [name]: value })), { path: `routes.${name}`, level: 5 })
-  t.equal(newestFieldOf(specOf({ host: '*.a.test', tls: 'acme' })).level, 5)
 })
 
-t.test('a rate limit has the same spellings in flags and stack files, and needs level 6', async (t) => {
+t.test('a rate limit has the same spellings in flags and stack files', async (t) => {
   const inFile = (value: unknown) => read({ 'x-skein-routes': [{ rate_limit: value }] })
   for (const [text, periodMs] of [
     [10],

@@ -5,9 +5,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { withGenerations } from '../../../../../../lib/features/stacks/compose/generations.js'
 import { parseStack } from '../../../../../../lib/features/stacks/compose/stack.js'
 import type { ServiceSpec } from '../../../../../../lib/index.js'
+import { withGenerations } from '../../../../../../lib/model/stacks/generations.js'
 import { type FakeDeps, fakeDeps, run } from '../../../../frontends/cli/fake-deps.js'
 
 function read(keys: object) {

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of env files are what is tested here
 import fc from 'fast-check'
 import t from 'tap'
-import { decodeText } from '../../../../../../lib/base/text/decode-text.js'
+import { type DecodedText, decodeText } from '../../../../../../lib/base/text/decode-text.js'
 import { parseEnvFile, readEnvText } from '../../../../../../lib/features/stacks/compose/source/env-file.js'
 
 /**
@@ -102,7 +102,7 @@ t.test('every invalid line is reported, and parsing continues after it', (t) => 
 })
 
 t.test('an unset variable is reported with the value that uses it', (t) => {
-  const { variables } = readEnvText({ text: 'PASSWORD=tea$pot\nFINE=x', damaged: new Set() }, {})
+  const { variables } = readEnvText({ text: 'PASSWORD=tea$pot\nFINE=x', isDamaged: false }, {})
   t.strictSame(
     [...variables.values()].map(({ name, unset }) => [name, unset]),
     [
@@ -115,7 +115,7 @@ t.test('an unset variable is reported with the value that uses it', (t) => {
 
 t.test('bytes from a legacy code page invalidate only the value that contains them', (t) => {
   const text = '# caf\u00e9\nA=caf\u00e9\nB=x # caf\u00e9\nC="x\ncaf\u00e9"\nD=\u00e9\nE=x'
-  const { variables } = readEnvText(decodeText(Buffer.from(text, 'latin1')), {})
+  const { variables } = readEnvText(decodeText(Buffer.from(text, 'latin1')) as DecodedText, {})
   t.match(Object.fromEntries(variables), {
     A: { value: undefined, line: 2, problem: /not UTF-8; save the file as UTF-8/ },
     B: { value: 'x' },

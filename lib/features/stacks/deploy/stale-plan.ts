@@ -1,0 +1,48 @@
+/** Binds a deploy or a rollback to the plan that its user has seen. */
+
+import { createHash } from 'node:crypto'
+import { SkeinError } from '../../../base/errors.js'
+import { isScheduled } from '../../../model/spec/migration.js'
+import type { PreparedDeploy } from './prepare.js'
+
+/**
+ * A digest of all that decides a plan besides the files: the services' specs, the newest release, and a rollback's target. The
+ * versions of the services' records would not do, because each run of a schedule and each step of an autoscaler changes them.
+ */
+export function versionOf({ services: { update, unchanged, remove }, newest, rollbackTo }: PreparedDeploy): number {
+  const services = [...update.map(({ current }) => current), ...unchanged, ...remove].map(({ id, specVersion, spec, stopped }) =>
+    JSON.stringify([id, isScheduled(spec) ? 0 : specVersion, stopped !== undefined, spec], withSortedKeys),
+  )
+  return createHash('sha256')
+    .update([newest, rollbackTo, ...services.sort()].join())
+    .digest()
+    .readUInt32BE()
+}
+
+/**
+ * The error has only the names of the new plan, because its specs hold the values of variables, and errors get logged.
+ * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT
+ */
+export function rejectStalePlan(prepared: PreparedDeploy, expected: number | undefined): void {
+  const [version, { stack, services, rollbackTo }] = [versionOf(prepared), prepared]
+  if (expected === undefined || expected === version) return
+  const names = {
+    create: services.create.map(({ name }) => name),
+    update: services.update.map(({ spec }) => spec.name),
+    remove: services.remove.map(({ name }) => name),
+  }
+  const steps = [
+    ...(rollbackTo === undefined ? [] : [`return to release ${rollbackTo}`]),
+    ...Object.entries(names).flatMap(([verb, list]) => (list.length === 0 ? [] : `${verb} ${list.join(', ')}`)),
+  ]
+  const plan = `the new plan, of version ${version}, would ${steps.join(', and ') || 'change no service'}`
+  const message = `stack ${stack.name} has changed since the plan of version ${expected}; ${plan}; nothing was changed`
+  const current = { id: stack.name, version, plan: { ...names, ...(rollbackTo !== undefined && { rollbackTo }) } }
+  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current })
+}
+
+/** Managers may hold the keys of a spec in different orders. */
+function withSortedKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+}

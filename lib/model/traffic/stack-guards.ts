@@ -1,0 +1,55 @@
+/**
+ * Keeps a deploy or rollback of a stack from removing a guard (a route's access rule) that nobody has asked it to remove. Routes
+ * are compared across the stack, because paths move between services. Pure.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../base/errors.js'
+import type { ServiceSpec } from '../spec/service.js'
+import { type Route, routeKey } from './http-route.js'
+import { guardChanges, keepingGuards, routeFinder } from './route-guards.js'
+
+export function routesOf(specs: readonly ServiceSpec[]): readonly Route[] {
+  return specs.flatMap(({ routes = [] }) => routes)
+}
+
+/** For a rollback: the `restored` specs with the guards of the `present` ones. */
+export function keepingStackGuards(present: readonly ServiceSpec[], restored: readonly ServiceSpec[]): readonly ServiceSpec[] {
+  const routes = routesOf(restored)
+  const find = routeFinder(routes)
+  return restored.map((spec) => {
+    if (spec.routes === undefined) return spec
+    const source = { ...spec, routes }
+    const own = keepingGuards(present.find(({ name }) => name === spec.name)?.routes, spec, source)
+    const { routes: guarded = [] } = keepingGuards(routesOf(present), own, source)
+    // A guarded path gets a route only in the service that would take its requests.
+    const isOwn = (key: string): boolean => spec.routes?.some((each) => each === find(key) || routeKey(each) === key) === true
+    return { ...spec, routes: guarded.filter((route) => isOwn(routeKey(route))) }
+  })
+}
+
+/**
+ * Refuses a deploy that would drop a guard which came from no stack file. Deleting a guard from the files asks for its removal,
+ * and so does giving it a new value there.
+ * @param declared The routes of each recent deploy's files.
+ * @param written The specs that the deploy writes. The stack's other services stay, unless they are `pruned`.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export function rejectLostGuards(
+  present: readonly ServiceSpec[],
+  declared: readonly (readonly Route[])[],
+  written: readonly ServiceSpec[],
+  pruned: readonly string[],
+): void {
+  const staying = present.filter(({ name }) => !pruned.includes(name) && !written.some((each) => each.name === name))
+  const finders = declared.map(routeFinder)
+  const lost = guardChanges(routesOf(present), routesOf([...staying, ...written])).flatMap(({ key, before, after, guards }) =>
+    guards.flatMap((guard) => {
+      const wasDeclared = (route: Route) => finders.some((find) => isDeepStrictEqual(find(key)?.[guard], route[guard]))
+      return wasDeclared(before) || (after[guard] !== undefined && !wasDeclared(after)) ? [] : `${guard} of route ${key}`
+    }),
+  )
+  if (lost.length === 0) return
+  const message = `this deploy would undo access rules that were set outside the stack's files: ${lost.join(', ')}; add them to the files, or pass --revert-access-rules (the option revertAccessRules); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'access rules', reason: 'access-rules' })
+}

@@ -1,0 +1,32 @@
+/** Histories that have gone wrong, by what must hold. The first eight did so in skein 0.10.0, as did most others. */
+export const knownBugs: Readonly<Record<string, string>> = {
+  'a scale to zero leaves a failed release failed': 'pre-deploy,deploy bad migration,scale to zero,deploy,rollback',
+  'restarts leave a failed release failed': 'pre-deploy,deploy,deploy bad migration,six restarts,deploy,rollback',
+  'a rollback to a failed detached release waits for its migration':
+    'deploy,deploy bad migration detached,deploy last good files,rollback 1 back',
+  'a scheduled job stays old after a failed migration': 'pre-deploy,cron,deploy,deploy bad migration,cron tick',
+  'a retried rollback keeps its target': 'pre-deploy,deploy,deploy,rollback twice after timeout',
+  'a rollback does not rerun a removed seed': 'pre-deploy,seed job,deploy,deploy without seed,rollback',
+  'a rollback keeps the current password': 'pre-deploy,deploy,rotate password,deploy,rollback',
+  "a stack's rollback skips a version that a service's rollback has undone":
+    'pre-deploy,deploy,deploy,service rollback,deploy,rollback',
+  'a rollback does not rerun an older migration': 'deploy,deploy,rollback',
+  'a rollback does not rerun a one-time service': 'pre-deploy,seed none,deploy,deploy without seed,rollback',
+  'a rollback keeps an access rule': 'pre-deploy,deploy,deploy rule,rollback',
+  'a deploy does not drop an access rule that was added by hand': 'deploy,rule by hand,deploy without rule',
+  'a restore does not rerun a seed': 'pre-deploy,seed job,deploy,restore',
+  'a version that was deployed at zero replicas migrates before it starts':
+    'pre-deploy,deploy,deploy at zero,rollback,rollback 1 back,scale up',
+  "a service's rollback to a failed version runs its migration":
+    'pre-deploy,deploy,deploy bad migration,service rollback to failed',
+  'deploying the last good files ends the history in success': 'pre-deploy,deploy,deploy crash,deploy last good files',
+  'a deploy without a build skips the image of a failed release':
+    'pre-deploy,built,deploy,deploy bad migration,repair,deploy without build',
+  'a deploy without a build does not undo a rollback': 'pre-deploy,built,deploy,deploy,rollback,deploy without build',
+  'a rollback migrates again once the data has been deleted': 'deploy,deploy,delete data,rollback',
+  "a service's rollback that fails undoes nothing": 'pre-deploy,deploy,deploy bad migration,service rollback to failed,rollback',
+  'a rule that was added by hand stays one after a rollback': 'deploy,deploy,rule by hand,rollback,deploy without rule',
+  'a migration that outlives its release counts as finished': 'pre-deploy,deploy,deploy in migration,rollback 1 back',
+  'a confirmation is stale after a rollback that changed no service':
+    'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
+}
