@@ -4,7 +4,6 @@ import { mkdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { collectPages } from './pages.mjs'
-import { writeRedirects } from './redirects.mjs'
 
 const { values } = parseArgs({
   options: { build: { type: 'boolean' }, port: { type: 'string', default: '4173' }, base: { type: 'string', default: '/' } },
@@ -20,7 +19,6 @@ if (modifiedMs('node_modules/.package-lock.json') < modifiedMs('package-lock.jso
 rmSync(pages, { recursive: true, force: true })
 collectPages(root, pages)
 mkdirSync(join(pages, 'public'))
-writeRedirects(root, join(pages, 'public'))
 execFileSync(process.execPath, [join(root, 'dist/npm/cli.js'), 'lab', '--out', join(pages, 'public/raft-lab.html')])
 
 const { build } = await import('vitepress')

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { pageOf } from '../pages.mjs'
-import { sectionRedirect } from '../redirects.mjs'
 
 /** The sidebar follows the manual's index: a group for each heading, and an entry for each list item that starts with a link. */
 function sidebar() {
@@ -82,10 +81,6 @@ export default {
   srcDir: 'generated',
   outDir: 'dist',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
-  transformHead({ page }) {
-    const script = sectionRedirect(page)
-    return script === undefined ? [] : [['script', {}, script]]
-  },
   ignoreDeadLinks: 'localhostLinks',
   markdown: {
     languageAlias: { mjs: 'js' },
