@@ -19,8 +19,7 @@ import {
 function simulate(seed: number, roundTripMs: number, megabits: number) {
   const [random, events, path] = [seededRandom(seed), new EventQueue<() => void>(), new TunnelPath()]
   const link = { megabits, busyUntilMs: 0 }
-  path.pingSent(0)
-  path.pongReceived(roundTripMs)
+  path.addRoundTrip(roundTripMs)
 
   function open({ canGrow = true, stallsAtBytes = Number.POSITIVE_INFINITY } = {}) {
     const window = new ReceiveWindow(path, { canGrow })
@@ -116,12 +115,10 @@ t.test('a thousand stalled readers stay within the budget, and hold up no other 
 
 t.test('the round-trip time is that of the fastest of the last four pings', async (t) => {
   const path = new TunnelPath()
-  path.pongReceived(1)
   const seen = [30, 5, 40, 41, 42, 43].map((ms) => {
-    path.pingSent(0)
-    path.pongReceived(ms)
+    path.addRoundTrip(ms)
     return path.roundTripMs
   })
   t.same(seen, [30, 5, 5, 5, 5, 40])
-  t.notOk(path.needsPing)
+  t.notOk(path.needsSamples)
 })

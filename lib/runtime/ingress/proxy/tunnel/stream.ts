@@ -1,6 +1,7 @@
 import { Duplex } from 'node:stream'
 import type { Protocol } from '../../../../model/traffic/port.js'
 import { frameTypes, headerBytes, payloadBytesMax } from './frames.js'
+import type { Sender, SendQueue } from './send-queue.js'
 import { initialWindowBytes, type ReceiveWindow } from './window.js'
 
 type Done = (error?: Error | null) => void
@@ -13,14 +14,17 @@ type Done = (error?: Error | null) => void
 export class TunnelStream extends Duplex {
   readonly #send: (type: number, payload?: Buffer) => void
   readonly #window: ReceiveWindow
+  readonly #queue: SendQueue
+  readonly #sender: Sender = { burstFrom: 0, burstBytes: 0 }
   #creditBytes = initialWindowBytes
   #blocked: (() => void) | undefined
   #isReset = false
   #hasAllData = false
 
-  constructor(protocol: Protocol, window: ReceiveWindow, send: (type: number, payload?: Buffer) => void) {
+  constructor(protocol: Protocol, window: ReceiveWindow, queue: SendQueue, send: (type: number, payload?: Buffer) => void) {
     super({ objectMode: protocol === 'udp' })
     this.#window = window
+    this.#queue = queue
     this.#send = send
     this.on('error', () => undefined) // users react to `close`
   }
@@ -74,10 +78,13 @@ export class TunnelStream extends Duplex {
       return
     }
     const piece = chunk.subarray(0, payloadBytesMax)
-    this.#creditBytes -= headerBytes + piece.length
-    this.#send(frameTypes.data, piece)
-    if (piece.length === chunk.length) done()
-    else this._write(chunk.subarray(piece.length), encoding, done)
+    const bytes = headerBytes + piece.length
+    this.#creditBytes -= bytes
+    this.#queue.add(this.#sender, {
+      bytes,
+      send: () => this.#send(frameTypes.data, piece),
+      sent: () => (piece.length === chunk.length ? done() : this._write(chunk.subarray(piece.length), encoding, done)),
+    })
   }
 
   override _final(done: Done): void {
@@ -86,6 +93,7 @@ export class TunnelStream extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
+    this.#queue.remove(this.#sender)
     const isComplete = this.readableEnded && this.writableFinished
     if (!isComplete && !this.#isReset)
       this.#send(frameTypes.reset, Buffer.from(error?.message.slice(0, 500) ?? 'connection reset'))

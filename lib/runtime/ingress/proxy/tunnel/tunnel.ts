@@ -8,6 +8,7 @@ import { boolean, natural, object, oneOf, optional, string } from '../../../../b
 import type { PortRef } from '../../../discovery/index.js'
 import type { TrafficKind } from '../../destination.js'
 import { FrameReader, frameTypes, headerOf } from './frames.js'
+import { SendQueue } from './send-queue.js'
 import { TunnelStream } from './stream.js'
 import { ReceiveWindow, TunnelPath } from './window.js'
 
@@ -36,6 +37,8 @@ export interface TunnelUser {
 const streamsMax = 65_536
 /** An unused tunnel is probed this often, which also keeps address translation from forgetting it. */
 const idleProbeTicks = 15
+/** No data is added while the socket holds this much that the kernel has not taken. */
+const socketBytesMax = 1024 * 1024
 const nothing = Buffer.alloc(0)
 
 const readOpen = object({
@@ -53,6 +56,13 @@ export class Tunnel {
   readonly #streams = new Map<number, TunnelStream>()
   /** The round-trip time and the memory budget, from which the streams size their flow-control windows. */
   readonly #path = new TunnelPath()
+  /** Only data waits here. All other frames overtake it. */
+  readonly #queue = new SendQueue({
+    path: this.#path,
+    sendPing: () => this.#send(frameTypes.ping, 0),
+    isSocketFull: () => this.#socket.writableNeedDrain && this.#socket.writableLength >= socketBytesMax,
+    nowMs: () => performance.now(),
+  })
   /** The dialler uses odd ids and the listener even ids. */
   #nextId: number
   #quietTicks = 0
@@ -78,7 +88,7 @@ export class Tunnel {
       }
     })
     for (const event of ['error', 'end', 'close']) socket.on(event, () => this.close())
-    socket.resume()
+    socket.on('drain', () => this.#queue.serve()).resume()
   }
 
   get isIdle(): boolean {
@@ -103,12 +113,13 @@ export class Tunnel {
     if (this.unansweredTicks > 0) this.unansweredTicks++
     else if (this.#quietTicks > (this.#streams.size > 0 ? 1 : idleProbeTicks)) {
       this.unansweredTicks = 1
-      this.#ping()
+      this.#queue.ping()
     }
   }
 
   /** Closes the tunnel after the other end has read all frames, or after a second. */
   async end(): Promise<void> {
+    this.#queue.serve(true)
     await once(this.#socket.end(), 'close', { signal: AbortSignal.timeout(1_000) }).catch(() => this.close())
   }
 
@@ -117,21 +128,11 @@ export class Tunnel {
     for (const stream of this.#streams.values()) stream.orphan()
   }
 
-  #ping(): void {
-    this.#path.pingSent(performance.now())
-    this.#send(frameTypes.ping, 0)
-  }
-
-  #receivePong(): void {
-    this.#path.pongReceived(performance.now())
-    if (this.#path.needsPing) this.#ping()
-  }
-
   #add(id: number, { protocol }: PortRef): TunnelStream {
-    if (this.#path.needsPing) this.#ping()
+    this.#queue.measure()
     // Datagrams are better dropped than queued, so their window stays small.
     const window = new ReceiveWindow(this.#path, { canGrow: protocol === 'tcp' })
-    const stream = new TunnelStream(protocol, window, (type, payload) => this.#send(type, id, payload))
+    const stream = new TunnelStream(protocol, window, this.#queue, (type, payload) => this.#send(type, id, payload))
     this.#streams.set(id, stream)
     return stream.on('close', () => {
       this.#streams.delete(id)
@@ -143,7 +144,7 @@ export class Tunnel {
   #receive(type: number, id: number, payload: Buffer): void {
     if (type === frameTypes.open) this.#serve(id, payload)
     else if (type === frameTypes.ping) this.#send(frameTypes.pong, 0)
-    else if (type === frameTypes.pong) this.#receivePong()
+    else if (type === frameTypes.pong) this.#queue.receivePong()
     else if (type === frameTypes.draining) this.#user.notice(payload.toString(), 'draining')
     else if (type === frameTypes.unhealthy) this.#user.notice(payload.toString(), 'unhealthy')
     else if (type === frameTypes.closeStreams) this.#user.notice(payload.toString(), 'closeStreams')

@@ -18,24 +18,18 @@ const processingMs = 4
 /** What the streams of one tunnel share: the round-trip time and the memory budget. */
 export class TunnelPath {
   freeBytes = budgetBytes
-  readonly #pingsSentMs: number[] = []
   #samplesMs: readonly number[] = []
 
   get roundTripMs(): number {
     return this.#samplesMs.length === 0 ? 0 : Math.min(...this.#samplesMs)
   }
 
-  get needsPing(): boolean {
-    return this.#pingsSentMs.length === 0 && this.#samplesMs.length < pingSamples
+  get needsSamples(): boolean {
+    return this.#samplesMs.length < pingSamples
   }
 
-  pingSent(nowMs: number): void {
-    this.#pingsSentMs.push(nowMs)
-  }
-
-  pongReceived(nowMs: number): void {
-    const sentMs = this.#pingsSentMs.shift()
-    if (sentMs !== undefined) this.#samplesMs = [...this.#samplesMs, nowMs - sentMs].slice(-pingSamples)
+  addRoundTrip(tookMs: number): void {
+    this.#samplesMs = [...this.#samplesMs, tookMs].slice(-pingSamples)
   }
 }
 
