@@ -6,7 +6,7 @@
 import t from 'tap'
 import type { Client } from '../../../../lib/index.js'
 import { leaderOf, split, type TestCluster, type TestNode } from '../../../cluster/test-nodes.js'
-import { connect, eventually, startCluster, type Teardown } from '../../support.js'
+import { connect, eventually, pass, startCluster, type Teardown } from '../../support.js'
 
 async function rolesOf(
   testCluster: TestCluster,
@@ -113,7 +113,8 @@ t.test('a leader that is demoted refuses no write', async (t) => {
   const { leader, cut: writer } = await rolesOf(testCluster)
   let isOver = false
   const write = async (name: number): Promise<void> => {
-    for (let at = 0; !isOver; at++) await writer.peer.kv.put(`${name}/${at}`, '1', { deadlineMs: 60_000 })
+    // If the writer becomes the only voter, its writes need no message, and virtual time would stand still.
+    for (let at = 0; !isOver; at++) await Promise.all([writer.peer.kv.put(`${name}/${at}`, '1', { deadlineMs: 60_000 }), pass(1)])
   }
   const writes = Promise.all([1, 2, 3, 4, 5, 6, 7, 8].map(write))
   await writer.peer.nodes.demote(leader.peer.id)

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import type { KV } from '../../../../lib/index.js'
-import { connect, eventually, startPeer } from '../../support.js'
+import { connect, eventually, pass, startPeer } from '../../support.js'
 
 const counters = ['n/a', 'n/b']
 const numberOf = (value: Uint8Array | undefined): number => Number(Buffer.from(value ?? []).toString())
@@ -60,7 +60,8 @@ t.test('a watch from the version of a read or list has every later write once, a
 
   const writing = new AbortController()
   const writes = counters.map(async (key) => {
-    while (!writing.signal.aborted) await writer.kv.increment(key)
+    // If the writer becomes the only voter, its writes need no message, and virtual time would stand still.
+    while (!writing.signal.aborted) await Promise.all([writer.kv.increment(key), pass(1)])
   })
   const read = async () =>
     (
