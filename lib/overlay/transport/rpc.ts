@@ -12,7 +12,7 @@ import { badMessage, countValues } from '../../base/wire/index.js'
 import { isControl, laneOf, linkMethods } from '../../protocol/contract/authorize.js'
 import type { CallLane } from '../../protocol/contract/call.js'
 import type { Identity, LinkRole, LinkSide } from '../../protocol/security/index.js'
-import { CallBudget } from './call-budget.js'
+import { CallBudget, kindOf } from './call-budget.js'
 import { StreamReader, StreamWriter } from './flow.js'
 import { noResponseError, stallTolerantTimeout } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
@@ -181,7 +181,8 @@ export class Rpc {
   readonly #incoming = new Map<number, Incoming>()
   readonly #outgoingBudget = new CallBudget()
   readonly #incomingBudget = new CallBudget()
-  #incomingBytes = 0
+  /** Streams last, so their parameters are counted apart from those of calls. */
+  readonly #incomingBytes = { streams: 0, calls: 0 }
   #nextId: number
   #closed: SkeinError | undefined
 
@@ -327,7 +328,7 @@ export class Rpc {
     if (rejection !== undefined) throw rejection
     const lane = laneOf(method)
     if (this.#outgoingBudget.isFull(lane, this.#deps.link.identity.role))
-      throw tooManyCallsError(this.#outgoingBudget.count(lane), 'awaiting an answer')
+      throw this.#outgoingBudget.refusal(lane, 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
@@ -421,15 +422,15 @@ export class Rpc {
     this.#incoming.set(id, call)
     this.#incomingBudget.take(lane)
     if (mode === 'up' && linkMethods.get(method)?.isBulk) call.inlet?.widen()
-    this.#incomingBytes += sizeBytes
+    this.#incomingBytes[kindOf(lane)] += sizeBytes
     const context = new CallContext(link, call, deadlineMs === 0 ? undefined : deadlineMs)
     void this.#run(id, call, method, () => handler(params, context))
   }
 
   #rejection(method: string, lane: CallLane, sizeBytes: number): SkeinError | undefined {
-    if (this.#incomingBudget.isFull(lane, this.#deps.link.identity.role))
-      return tooManyCallsError(this.#incomingBudget.count(lane), 'under way')
-    if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooManyBytesError()
+    if (this.#incomingBudget.isFull(lane, this.#deps.link.identity.role)) return this.#incomingBudget.refusal(lane, 'under way')
+    const bytesMax = callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)
+    if (this.#incomingBytes[kindOf(lane)] + sizeBytes > bytesMax) return tooManyBytesError()
     return this.#deps.authorize(method)
   }
 
@@ -503,7 +504,7 @@ export class Rpc {
   #release(id: number, { lane, sizeBytes }: Incoming): void {
     this.#incomingBudget.giveBack(lane)
     this.#incoming.delete(id)
-    this.#incomingBytes -= sizeBytes
+    this.#incomingBytes[kindOf(lane)] -= sizeBytes
   }
 
   #grant(id: number, grantedBytes: number): void {
@@ -562,10 +563,6 @@ function tooManyBytesError(): SkeinError {
   return new SkeinError('ERR_SKEIN_BUSY', `calls of ${callsMaxBytes} bytes are under way on this link`, {
     limit: 'bytes of calls',
   })
-}
-
-function tooManyCallsError(calls: number, message: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', `${calls} calls on one link are ${message}`, { limit: 'calls' })
 }
 
 function wrongMode(method: string, message: string): SkeinError {

@@ -42,10 +42,10 @@ export const linkMethods: ReadonlyMap<string, LinkRules> = new Map([
  * later.
  */
 function linkRulesOf(method: AnyMethod): LinkRules {
-  const { access, keyRole, lane, level, isBulk } = traitsOf(method)
+  const { access, keyRole, effect, lane, level, isBulk } = traitsOf(method)
   return {
     scopes: { ...accessPresets[access], ...(keyRole !== 'none' && { key: 'any' }) },
-    lane,
+    lane: lane ?? (effect === 'stream' ? 'streams' : undefined),
     level,
     ...(isBulk && { isBulk }),
   }

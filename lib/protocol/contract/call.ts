@@ -84,9 +84,11 @@ export const busyPauseMs = 50
  * - `grants`: the streams of leases, which stay open.
  * - `claims`: asking for locks and duties, and releasing them.
  * - `status`: the probe by which a caller chooses its manager.
- * - `other`: everything else, such as an app's reads, writes and watches.
+ * - `watches`: watches of keys and objects, of which an app may hold thousands.
+ * - `streams`: the other streams of the control API, such as logs.
+ * - `other`: everything else, such as an app's reads and writes.
  */
-export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'other'
+export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'watches' | 'streams' | 'other'
 
 /** The same as `Call`, since every call accepts `onWarning`. */
 export interface WarningCall extends Call {}

@@ -219,6 +219,7 @@ export const watchMethods = {
     servedBy: 'manager',
     access: 'everybody',
     keyRole: 'any',
+    lane: 'watches',
     cursor: versionCursor,
   }),
 }

@@ -10,6 +10,7 @@ import { SharedIntervals } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 import { canSee, type Visibility } from '../../../model/tenants/namespace.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
+import { Audience } from './audience.js'
 import { ChangeWindows, commonWindow, valueBytes, watchBufferBytesMax, windowOf } from './change-windows.js'
 import type { RecordChange, StoreChange, WatchedRowKind } from './changes.js'
 
@@ -33,15 +34,22 @@ export interface StoreWatchOptions {
 
 /** Changes one watcher may fall behind before it must list again. */
 export const queuedMax = 10_000
+/** Changes that all watchers together may fall behind. Past it, those with more than an equal share must list again. */
+export const backlogMax = 2_000_000
 /** The interval between keep-alive marks. */
 export const markEveryMs = 10_000
+
+interface Backlog {
+  changes: number
+  readonly watchers: { readonly size: number }
+}
 
 export class Watchers {
   readonly #marks: SharedIntervals
   /** Maps each watcher to the function that stops its marks and removes its abort listener. */
   readonly #watchers = new Map<Watcher, () => void>()
-  /** The watchers of each window. Those of all windows are under `undefined`. */
-  readonly #watchersByWindow = new Map<string | undefined, Set<Watcher>>()
+  readonly #audience = new Audience<Watcher>()
+  readonly #backlog: Backlog = { changes: 0, watchers: this.#watchers }
   #retained: ChangeWindows
   #version: number
   #closed = false
@@ -60,31 +68,15 @@ export class Watchers {
   /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
   publish(unpublished: readonly RecordChange[], version: number): void {
     this.#version = version
-    // Every worker watches nodes, and a command may change a thousand tasks. So the matching watchers are computed only once for
-    // each window and kind.
-    const readersCache = new Map<string, readonly Watcher[]>()
-    const readersOf = (window: string, kind: WatchedRowKind): readonly Watcher[] => {
-      const key = `${kind} ${window}`
-      const readers =
-        readersCache.get(key) ??
-        [window, undefined]
-          .flatMap((each) => [...(this.#watchersByWindow.get(each) ?? [])])
-          .filter((watcher) => watcher.takes(kind))
-      readersCache.set(key, readers)
-      return readers
-    }
-    let run: { readonly window: string; readonly kind: WatchedRowKind; readonly readers: readonly Watcher[] } | undefined
     for (const change of withFractionalVersions(unpublished)) {
       const window = windowOf(change)
-      if (run?.window !== window || run.kind !== change.kind)
-        run = { window, kind: change.kind, readers: readersOf(window, change.kind) }
       const isOfNamespace = isNamespaceMarker(change)
       if (isOfNamespace && change.was === undefined) this.#retained.created(window)
       this.#retained.add(window, change)
-      for (const watcher of run.readers) watcher.push(change)
+      this.#audience.visit(window, change.kind, keyOf(change), (watcher) => watcher.push(change))
       if (!isOfNamespace || change.type === 'set') continue
       this.#retained.removed(window, change.version)
-      for (const watcher of this.#watchersByWindow.get(window) ?? []) watcher.endAt(change.version)
+      for (const watcher of this.#watchers.keys()) if (watcher.windows?.includes(window)) watcher.endAt(change.version)
     }
   }
 
@@ -97,7 +89,7 @@ export class Watchers {
 
   /** Ends when the signal fires or the store closes. May be iterated once. */
   watch({ kinds, prefix = '', visibility, since = this.#version, signal }: StoreWatchOptions = {}): AsyncIterable<StoreChange> {
-    return this.#follow(new Watcher(kinds, prefix, visibility, since), since, signal)
+    return this.#follow(new Watcher(kinds, prefix, visibility, since, this.#backlog), since, signal)
   }
 
   close(): void {
@@ -109,20 +101,14 @@ export class Watchers {
     const missed = this.#retained.after(since, watcher.windows)
     if (missed === undefined) watcher.lose()
     else for (const change of missed) watcher.push(change)
-    const windows = watcher.windows ?? [undefined]
-    for (const window of windows)
-      this.#watchersByWindow.set(window, (this.#watchersByWindow.get(window) ?? new Set()).add(watcher))
+    this.#audience.add(watcher)
     const stopMarks = this.#marks.add(() => watcher.owe(this.#version))
     // Release on abort too. A reader that abandons the iterator between two changes never reaches the `finally` block.
     const release = (): void => {
       signal?.removeEventListener('abort', release)
       stopMarks()
-      this.#watchers.delete(watcher)
-      for (const window of windows) {
-        const audience = this.#watchersByWindow.get(window)
-        if (audience?.delete(watcher) && audience.size === 0) this.#watchersByWindow.delete(window)
-      }
-      watcher.wake()
+      if (this.#watchers.delete(watcher)) this.#audience.delete(watcher)
+      watcher.lose()
     }
     this.#watchers.set(watcher, release)
     signal?.addEventListener('abort', release)
@@ -142,8 +128,9 @@ export class Watchers {
 class Watcher {
   /** Undefined for all windows. */
   readonly windows: readonly string[] | undefined
-  readonly #kinds: ReadonlySet<WatchedRowKind> | undefined
-  readonly #prefix: string
+  readonly kinds: ReadonlySet<WatchedRowKind> | undefined
+  readonly prefix: string
+  readonly #backlog: Backlog
   readonly #visibility: Visibility | undefined
   /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
   #since: number
@@ -154,10 +141,17 @@ class Watcher {
   #isEnding = false
   #waiting: Deferred<void> | undefined
 
-  constructor(kinds: readonly WatchedRowKind[] | undefined, prefix: string, visibility: Visibility | undefined, since: number) {
+  constructor(
+    kinds: readonly WatchedRowKind[] | undefined,
+    prefix: string,
+    visibility: Visibility | undefined,
+    since: number,
+    backlog: Backlog,
+  ) {
+    this.#backlog = backlog
     this.#visibility = visibility
-    this.#prefix = prefix
-    this.#kinds = kinds && new Set(kinds)
+    this.prefix = prefix
+    this.kinds = kinds && new Set(kinds)
     this.#since = since
     const wantsCommon = kinds?.some((kind) => kind === 'node' || kind === 'cluster') ?? true
     // A caller that sees only one namespace needs only that namespace's window, and the common one for nodes and the cluster
@@ -166,22 +160,21 @@ class Watcher {
       this.windows = wantsCommon ? [visibility.namespace, commonWindow] : [visibility.namespace]
   }
 
-  takes(kind: WatchedRowKind): boolean {
-    return this.#kinds?.has(kind) ?? true
-  }
-
   push(change: RecordChange): void {
     // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
     if (this.#needsResync || this.#isEnding) return
-    if (change.version <= this.#since || !this.takes(change.kind) || !this.#wants(change)) return
+    if (change.version <= this.#since || this.kinds?.has(change.kind) === false || !this.#wants(change)) return
     this.#queuedBytes += valueBytes(change)
-    if (this.#queuedBytes > watchBufferBytesMax || !this.#queue.push(change)) this.lose()
+    const { changes, watchers } = this.#backlog
+    const isOverShare = changes >= backlogMax && this.#queue.size * watchers.size >= backlogMax
+    if (this.#queuedBytes > watchBufferBytesMax || isOverShare || !this.#queue.push(change)) this.lose()
+    else this.#backlog.changes++
     this.wake()
   }
 
   #wants(change: RecordChange): boolean {
     if (change.kind === 'node' || change.kind === 'cluster') return true
-    if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) return false
+    if (keyOf(change)?.startsWith(this.prefix) === false) return false
     return this.#visibility === undefined || canSee(this.#visibility, change.type === 'set' ? change.object : change.was)
   }
 
@@ -201,6 +194,7 @@ class Watcher {
   /** Discards the queued changes, so that the reader gets a resync next. */
   lose(): void {
     this.#needsResync = true
+    this.#backlog.changes -= this.#queue.size
     this.#queue.drain()
     this.#queuedBytes = 0
     this.wake()
@@ -224,6 +218,7 @@ class Watcher {
     }
     const change = this.#queue.shift()
     if (change !== undefined) {
+      this.#backlog.changes--
       this.#queuedBytes -= valueBytes(change)
       return this.#isMidway(change) ? change : { ...change, version: commandOf(change) }
     }
@@ -267,6 +262,10 @@ function withFractionalVersions(changes: readonly RecordChange[]): readonly Reco
     placed.push(changes[last] as RecordChange)
   }
   return placed
+}
+
+function keyOf(change: RecordChange): string | undefined {
+  return change.kind === 'kv' ? (change.type === 'set' ? change.object : change.was).key : undefined
 }
 
 function commandOf({ version }: RecordChange): number {

@@ -488,6 +488,25 @@ for (const network of networks()) {
       await Promise.all(waiting)
     })
 
+    t.test('open watches and streams leave room for calls, and only a stream past its limit is refused', async (t) => {
+      const hold: RpcHandler = async function* (_params, { signal }) {
+        yield 'open'
+        await untilAborted(signal)
+      }
+      const handlers: Record<string, RpcHandler> = {
+        'control.watch': hold,
+        'control.logs': hold,
+        'control.wait': async () => 'ok',
+      }
+      const { link, client } = await connect(t, network, handlers, { role: 'worker' })
+      const open = (method: string) => link.stream(method, null)[Symbol.asyncIterator]().next()
+      for (const method of ['control.watch', 'control.logs']) await Promise.all(Array.from({ length: 1024 }, () => open(method)))
+      t.match(await failure(open('control.logs')), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'streams' } })
+      t.match(await open('control.watch'), { value: 'open' })
+      t.equal(await link.call('control.wait', null), 'ok')
+      await client.stop()
+    })
+
     t.test('cancelled calls count against the limit until their handlers end', async (t) => {
       let underWay = 0
       const over = deferred()

@@ -10,6 +10,7 @@ import { ManualClock } from '../../../../../lib/lab/testing/manual-clock.js'
 import type { Store } from '../../../../../lib/protocol/store/store.js'
 import type { RecordChange, StoreChange, WatchedRowKind } from '../../../../../lib/protocol/store/watch/changes.js'
 import {
+  backlogMax,
   markEveryMs,
   queuedMax,
   retainedMax,
@@ -176,6 +177,35 @@ t.test('a reader that is too slow gets one resync instead of what it lost, then 
   t.same(await take(watch, 1), [`resync ${version}`])
   await submit(put('after'))
   t.same(await take(watch, 1), [`set kv after ${version + 1}`])
+})
+
+t.test('each of many overlapping prefixes gets its own keys once', async (t) => {
+  const { store, clock, submit } = await openHarness()
+  const [prefixes, keys] = [
+    ['', 'a', 'a/', 'a/1', 'a/1', 'a/12', 'b', 'node'],
+    ['a', 'a/1', 'a/123', 'b/a', 'node'],
+  ]
+  const watches = prefixes.map((prefix) => store.watch({ kinds: ['kv'], prefix })[Symbol.asyncIterator]())
+  const gone = store.watch({ kinds: ['kv'], prefix: 'c' })[Symbol.asyncIterator]()
+  for (const watch of [...watches, gone]) await watch.next()
+  await gone.return?.()
+  for (const key of keys) await submit(put(key))
+  clock.advance(markEveryMs)
+  for (const [index, prefix] of prefixes.entries()) {
+    const expected = keys.flatMap((key, at) => (key.startsWith(prefix) ? `set kv ${key} ${at + 1}` : []))
+    t.same(await take(watches[index] as Iterator, expected.length + 1), [...expected, `mark ${keys.length}`], prefix)
+  }
+})
+
+t.test('when many watches fall behind together, only those with more than their share get a resync', async (t) => {
+  const { store, submit } = await openHarness()
+  const open = (prefix: string) => store.watch({ kinds: ['kv'], prefix })[Symbol.asyncIterator]()
+  const [quiet, busy] = [open('quiet'), Array.from({ length: backlogMax / 2_000 }, () => open('k'))]
+  for (const watch of [quiet, ...busy]) await watch.next()
+  for (let batch = 0; batch < 2; batch++) await submit(...Array.from({ length: 1_000 }, (_, index) => put(`k${batch}/${index}`)))
+  await submit(put('quiet'), put('k'))
+  t.match(await take(quiet, 1), ['set kv quiet'])
+  t.match(await take(busy[0] as Iterator, 1), ['resync'])
 })
 
 t.test('a version older than what is retained is answered with a resync, and one just within it is not', async (t) => {
