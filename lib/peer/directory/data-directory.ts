@@ -2,6 +2,8 @@ import { type FileHandle, open } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
 import { openWriteQueue, writeQueueOf } from '../../base/storage/write-queue.js'
+import { makeRoom } from '../../runtime/agent/retained-logs/archive.js'
+import { segmentsOnDisk } from '../../runtime/agent/retained-logs/segments.js'
 import { DiskWatch } from '../../runtime/agent/stored/disk-watch.js'
 import type { SyncTimes } from '../host/health-meter.js'
 import { DirGuard } from './dir-guard.js'
@@ -34,7 +36,8 @@ export class OwnDirectory {
   static async open(path: string | undefined, deps: PredecessorDeps, lost: (error: unknown) => void): Promise<OwnDirectory> {
     if (path === undefined) return new OwnDirectory(undefined, new MemoryStorage(), undefined)
     const dir = await openStateDir(path)
-    // Opening the database locks the directory, so it must come before any other access. A damaged database can be emptied: a
+    await makeRoom(segmentsOnDisk(dir.logs, dir.raft), deps.clock)
+    // Opening the database locks the directory, so it must come before any access to state. A damaged database can be emptied: a
     // manager rebuilds its state from the log, and the managers resend a node's tasks.
     const storage = await afterPredecessor(dir, () => LevelStorage.open(dir.db, { whenDamaged: 'empty' }), deps)
     await ignoreInGit(path)

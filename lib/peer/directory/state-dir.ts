@@ -28,6 +28,7 @@ export interface StateDir {
   readonly db: string
   readonly raft: string
   readonly tasks: string
+  readonly logs: string
   readonly members: string
   readonly blobs: string
 }
@@ -98,6 +99,7 @@ export function stateDirAt(path: string): StateDir {
     db: join(path, 'db'),
     raft: join(path, 'raft'),
     tasks: join(path, 'tasks'),
+    logs: join(path, 'tasks', 'logs'),
     members: join(path, 'members'),
     blobs: join(path, 'blobs'),
   }

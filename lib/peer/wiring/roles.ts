@@ -168,7 +168,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     blobs,
     reportFiles,
     folders: new TaskFolders({ dir: peer.dir && join(peer.dir.tasks, 'code'), logger: peer.options.logger, blobs, reportFiles }),
-    logs: { ...peer.options.logs, dir: peer.dir && join(peer.dir.tasks, 'logs') },
+    logs: { ...peer.options.logs, dir: peer.dir?.logs, raftDir: peer.dir?.raft },
     storage: peer.dir && sharedStorage(peer.theDirectory().storage),
     disk,
     clock: peer.clock,

@@ -80,7 +80,7 @@ export interface AgentOptions {
   /** Unpacks `task.files`. The agent closes it. */
   readonly folders?: TaskFolders
   /** Where and for how long task logs are kept. Without it, a task's logs are lost when the task is removed. */
-  readonly logs?: LogRetention & { readonly dir: string | undefined }
+  readonly logs?: LogRetention & { readonly dir: string | undefined; readonly raftDir?: string | undefined }
   readonly reportFiles?: DriverHost['reportFiles']
   /** Called whenever the leader sends the addresses of the managers. */
   readonly onManagers?: (managers: readonly ManagerAddress[]) => void
@@ -144,7 +144,7 @@ export class Agent implements AsyncDisposable {
     this.#registry = new DriverRegistry(options.drivers)
     this.#db = options.storage === undefined ? noTaskRows : new TaskDb(options.storage)
     if (options.logs !== undefined) {
-      const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir)
+      const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir, options.logs.raftDir)
       this.#logs = new LogCollector(new LogArchive({ ...options.logs, store, clock: options.clock, logger: this.#logger }))
     }
     this.#probeErrors = new ProbeErrors(options.clock, this.#stopping.signal, () => this.#statusChanged())

@@ -7,7 +7,7 @@
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
-import type { Logger } from '../../../base/logger.js'
+import { type Logger, silentLogger } from '../../../base/logger.js'
 import { setImmediate } from '../../../base/timers.js'
 import { piecesMax } from '../../../model/tasks/log-text.js'
 import { lineBytesMax } from '../../drivers/line-splitter.js'
@@ -56,6 +56,11 @@ const gatherMs = 200
 /** Above `slow` the writer is asked to wait. Above `drop` the records of a writer that cannot wait are lost. */
 const waitingBytes = { slow: 1024 * 1024, drop: 32 * 1024 * 1024 }
 const sweepMs = 60_000
+/** The next look at the free space comes before a disk that is written at this rate could have lost it. */
+const diskBytesPerMs = 500_000
+const spaceCheckMsMin = 250
+/** On a disk that something else has filled, this much stays. It would help nobody, and may show the cause. */
+const keptBytes = 1024 * 1024
 const newline = 0x0a
 
 export class LogArchive {
@@ -71,6 +76,7 @@ export class LogArchive {
   #nextFlush: Promise<void> | undefined
   #cancelGather: (() => void) | undefined
   #cancelSweep: (() => void) | undefined
+  #cancelSpaceCheck: (() => void) | undefined
   #warnedAtMs = -Infinity
   #isClosed = false
 
@@ -91,6 +97,7 @@ export class LogArchive {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelSweep?.()
+    this.#cancelSpaceCheck?.()
     await this.flush()
   }
 
@@ -228,14 +235,23 @@ export class LogArchive {
 
   /**
    * When the node runs out of space, deletes from the service with the most logs, so that a chatty service cannot evict a quiet
-   * one. If something else has filled the disk and deleting all logs would not help, they stay.
+   * one.
    */
   async #reclaimSpace(wantedBytes: number): Promise<boolean> {
-    const targetBytes = this.#usedBytes + (await this.options.store.availableBytes(this.#usedBytes)) - wantedBytes
-    if (targetBytes < 0) return false
-    while (this.#usedBytes > targetBytes)
+    const availableBytes = await this.options.store.availableBytes(this.#usedBytes)
+    const targetBytes = this.#usedBytes + availableBytes - wantedBytes
+    while (this.#usedBytes > (targetBytes < 0 ? keptBytes : targetBytes))
       await this.#dropOldest([...this.#byService.values()].reduce((a, b) => (b.usedBytes > a.usedBytes ? b : a)))
-    return true
+    if (this.#usedBytes > keptBytes) this.#checkSpaceAfter(Math.max(spaceCheckMsMin, availableBytes / diskBytesPerMs))
+    return targetBytes >= 0
+  }
+
+  /** The Raft log grows while the tasks are quiet, so their logs must give way without a write of their own. */
+  #checkSpaceAfter(delayMs: number): void {
+    const { clock, store } = this.options
+    this.#cancelSpaceCheck?.()
+    if (!store.isShared || this.#isClosed || delayMs >= sweepMs) return
+    this.#cancelSpaceCheck = clock.after(delayMs, () => void this.#serially(() => this.#reclaimSpace(0)))
   }
 
   async #sweep(): Promise<void> {
@@ -304,6 +320,14 @@ export class LogArchive {
     this.#warnedAtMs = clock.now()
     logger.warn({ service, why }, 'task logs are not being stored')
   }
+}
+
+/** Deletes logs until the disk has its reserve again. A starting peer does this before it writes anything. Never rejects. */
+export async function makeRoom(store: SegmentStore, clock: Clock): Promise<void> {
+  if ((await store.availableBytes(0)) >= 0) return
+  const archive = new LogArchive({ store, clock, logger: silentLogger, keepMs: Infinity, bytesMax: Infinity })
+  archive.open()
+  await archive.close()
 }
 
 /** A missing number shows that an earlier process has deleted a segment. That segment ended before all that are left. */

@@ -23,6 +23,8 @@ export interface ArchiveSegment {
 }
 
 export interface SegmentStore {
+  /** Others use the same space, so it can shrink at any time. */
+  readonly isShared: boolean
   /** The segments of earlier processes. Never rejects. */
   list(): Promise<ArchiveSegment[]>
   append(segment: ArchiveSegment, records: Uint8Array): Promise<void>
@@ -35,7 +37,7 @@ export interface SegmentStore {
 }
 
 const memoryBytesMax = 64 * 1024 * 1024
-/** Logs leave a twentieth of the disk free, and at most this much. A peer stops when it cannot store the states of its tasks. */
+/** Logs leave a quarter of the disk free, and at most this much. A peer stops when it cannot write its Raft log or task states. */
 const reserveBytesMax = 512 * 1024 * 1024
 /** A file's time comes from a coarser clock than the times of its records. */
 const fileTimeSlackMs = 20
@@ -43,6 +45,7 @@ const fileTimeSlackMs = 20
 export function segmentsInMemory(): SegmentStore {
   const stored = new Map<ArchiveSegment, MemorySegment>()
   return {
+    isShared: false,
     list: async () => [],
     async append(segment, records) {
       const memory = stored.get(segment) ?? new MemorySegment()
@@ -58,8 +61,9 @@ export function segmentsInMemory(): SegmentStore {
 /**
  * The files are `SERVICE/TASK_NUMBER_FIRSTMS.log`. No file stays open, because thousands of tasks may write now and then.
  * An empty file `SERVICE.NAMESPACEID` names the owner. Earlier releases ignore it.
+ * @param raftDir Logs also leave room for a second copy of its largest file, which the next snapshot needs.
  */
-export function segmentsOnDisk(dir: string): SegmentStore {
+export function segmentsOnDisk(dir: string, raftDir?: string): SegmentStore {
   const fileOf = ({ service, task, number, firstMs }: ArchiveSegment): string =>
     join(dir, service, `${task}_${number}_${firstMs}.log`)
   const ownerFileOf = ({ service, namespaceId }: ArchiveSegment): string => join(dir, `${service}.${namespaceId}`)
@@ -73,6 +77,7 @@ export function segmentsOnDisk(dir: string): SegmentStore {
     return [{ service, task, number: Number(number), firstMs: Number(firstMs), lastMs, sizeBytes: file.size }]
   }
   return {
+    isShared: true,
     async list() {
       const segments: ArchiveSegment[] = []
       const owners = new Map<string, string>()
@@ -107,7 +112,15 @@ export function segmentsOnDisk(dir: string): SegmentStore {
         .catch(() => undefined)
       // Some file systems report no size.
       if (!disk?.blocks) return Infinity
-      return disk.bavail * disk.bsize - Math.min(reserveBytesMax, (disk.blocks * disk.bsize) / 20)
+      const snapshotBytes = raftDir === undefined ? 0 : await largestFileBytes(raftDir)
+      return disk.bavail * disk.bsize - Math.min(reserveBytesMax, (disk.blocks * disk.bsize) / 4) - snapshotBytes
     },
   }
+}
+
+/** A worker has no such directory, and a manager deletes files in it at any time. */
+async function largestFileBytes(dir: string): Promise<number> {
+  const names = await readdir(dir, { recursive: true }).catch(() => [])
+  const files = await Promise.all(names.map((name) => stat(join(dir, name)).catch(() => ({ size: 0 }))))
+  return files.reduce((most, { size }) => Math.max(most, size), 0)
 }

@@ -15,7 +15,7 @@ import type { UnitLogLine } from '../../../../lib/model/tasks/task-io.js'
 import { BoundedLines, searchLimit } from '../../../../lib/protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../../../lib/protocol/contract/insight/logs.js'
 import type { AssignedTask } from '../../../../lib/protocol/contract/peers/session.js'
-import { LogArchive } from '../../../../lib/runtime/agent/retained-logs/archive.js'
+import { LogArchive, makeRoom } from '../../../../lib/runtime/agent/retained-logs/archive.js'
 import { LogCollector } from '../../../../lib/runtime/agent/retained-logs/collector.js'
 import { searchRetainedLogs } from '../../../../lib/runtime/agent/retained-logs/search.js'
 import { type SegmentStore, segmentsInMemory, segmentsOnDisk } from '../../../../lib/runtime/agent/retained-logs/segments.js'
@@ -179,6 +179,24 @@ t.test('when the node runs out of space, the logs of the largest service are evi
   t.same(await texts({}, api), ['quiet'])
   t.same(await texts({ untilMs: startMs + 1_000 }), [])
   t.match(await texts({ tail: 1 }), [/^3999 /])
+})
+
+t.test('quiet logs give way when the disk fills, while the node runs and at its start', async (t) => {
+  const files = segmentsOnDisk(t.testdir())
+  const usedBytes = async () => (await files.list()).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  let roomBytes = 20 * mib
+  const store = { ...files, availableBytes: async () => roomBytes - (await usedBytes()) }
+  const { write, tick, archive } = nodeOn(store)
+  await write(`${web}.1.1`, manyLines(8_000))
+  t.ok((await usedBytes()) > 6 * mib)
+  roomBytes = 4 * mib
+  await tick()
+  await archive.close()
+  t.equal(Math.ceil((await usedBytes()) / mib), 4)
+  // Even deleting all would not restore the reserve.
+  roomBytes = -mib
+  await makeRoom(store, archive.options.clock)
+  t.equal(Math.ceil((await usedBytes()) / mib), 1)
 })
 
 t.test("on a full disk the driver's lines are still found, and a gap is marked", async (t) => {
