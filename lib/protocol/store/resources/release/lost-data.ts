@@ -36,24 +36,48 @@ export function stacksWithoutData(view: StoreView, binding: string): readonly St
 
 /**
  * A restore has skipped work whose results turn out to be missing. Stops that work and its dependents, because only an operator
- * knows whether to run it again or to bring the data back. Work with no volume among its dependencies may have written any of its
- * stack's.
+ * knows whether to run it again or to bring the data back.
  */
 export function holdRestoredWork(draft: StoreDraft, binding: string): void {
   const { tables, atMs, version } = draft
   const services = [...tables.servicesIn(namespaceOf(ownerOfData(binding)))]
-  const heldFor = services.flatMap((work) => {
-    if (work.restoredVersion !== work.specVersion) return []
-    const [needed, stack] = [withDependencies(tables, work), work.spec.labels?.[stackLabel]]
-    const hasVolume = needed.some(({ spec }) => spec.task.mounts?.some(({ type }) => type === 'volume'))
-    const others = hasVolume || stack === undefined ? [] : services.filter(({ spec }) => spec.labels?.[stackLabel] === stack)
-    return [...needed, ...others].some(({ spec }) => mounts(spec, binding)) ? work.spec.name : []
-  })
+  const heldFor = services
+    .filter((work) => isRestored(work) && keepersOf(tables, services, work).some(({ spec }) => mounts(spec, binding)))
+    .map(({ spec }) => spec.name)
   for (const each of heldFor.length === 0 ? [] : services) {
     if (!withDependencies(tables, each).some(({ spec }) => heldFor.includes(spec.name))) continue
     const { restoredVersion: _, stopped = { by: byRestore, atMs, heldFor }, ...service } = each
     draft.write({ kind: 'service', key: each.id, record: { ...service, stopped, version } })
   }
+}
+
+/** The data of skipped work has come back once all services that keep it run. A later loss has nothing to do with the restore. */
+export function confirmRestoredWork(draft: StoreDraft, started: Service): void {
+  const { tables } = draft
+  if (tables.cluster?.restoredFrom === undefined || !hasVolume(started)) return
+  const services = [...tables.servicesIn(namespaceOf(started))]
+  for (const work of services.filter(isRestored)) {
+    const keepers = keepersOf(tables, services, work).filter((each) => hasVolume(each) && each.spec.mode?.job === undefined)
+    if (keepers.length === 0 || keepers.some(({ id }) => tables.runningOfService(id).size === 0)) continue
+    const { restoredVersion: _, ...record } = work
+    draft.write({ kind: 'service', key: work.id, record })
+  }
+}
+
+function isRestored({ restoredVersion, specVersion }: Service): boolean {
+  return restoredVersion === specVersion
+}
+
+/** The services whose volumes may hold the work's results. With no volume among its dependencies, those are all of its stack. */
+function keepersOf(view: StoreView, services: readonly Service[], work: Service): readonly Service[] {
+  const [needed, stack] = [withDependencies(view, work), work.spec.labels?.[stackLabel]]
+  return needed.some(hasVolume) || stack === undefined
+    ? needed
+    : services.filter(({ spec }) => spec.labels?.[stackLabel] === stack)
+}
+
+function hasVolume({ spec }: Service): boolean {
+  return spec.task.mounts?.some(({ type }) => type === 'volume') === true
 }
 
 function holdsData({ hasData, awaits, automatic }: VolumeBinding): boolean {

@@ -31,7 +31,7 @@ import { hasCompletedTask, verdictOnReplaced } from '../service/version-verdict.
 import { servicesOfStack } from './capture.js'
 import { endHandover } from './fence-ops.js'
 import { withInferredMarks } from './legacy/unmarked-releases.js'
-import { hasLostData, holdRestoredWork, stacksWithoutData } from './lost-data.js'
+import { confirmRestoredWork, hasLostData, holdRestoredWork, stacksWithoutData } from './lost-data.js'
 import { prefixOf, releaseKey, type StackIdentity } from './rows.js'
 
 /** `false` removes a mark. */
@@ -56,7 +56,11 @@ export function recordMarks(draft: StoreDraft, ops: readonly { readonly op: stri
     else if (kind === 'task') {
       const { observed = was?.observed, service = '' } = tables.task(key) ?? {}
       if (observed !== was?.observed && observed === 'complete') completed.add(service)
-      if (observed !== was?.observed && observed === 'running') services.add(service)
+      const started = observed !== was?.observed && observed === 'running' ? tables.service(service) : undefined
+      if (started !== undefined) {
+        services.add(service)
+        confirmRestoredWork(draft, started)
+      }
     } else if (
       kind === 'volume' &&
       hasLostData(
