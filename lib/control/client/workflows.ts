@@ -2,7 +2,6 @@
 
 import { refOf } from '../../model/service-ref.js'
 import { oneOffSpec } from '../../model/spec/one-off.js'
-import { hasEnded } from '../../model/tasks/rollout.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -27,10 +26,8 @@ export function workflowsOver(deps: ClientDeps, services: PlainServices): Pick<C
     // Without a command, the task would start the service's image a second time.
     if (!Array.isArray(command) || command.length === 0)
       throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
-    const found = await serviceOf(service, o)
-    const warning = unpromotedText(found)
-    if (warning !== undefined) deps.warnings.ofResult(warning, 'rollout', o)
-    return await deps.cluster.jobs.run(oneOffSpec(found, command, env), call)
+    const { id, spec, rollout } = await serviceOf(service, o)
+    return await deps.cluster.jobs.run(oneOffSpec({ id, spec: rollout?.servingSpec ?? spec }, command, env), call)
   }
   return {
     services: {
@@ -47,13 +44,4 @@ export function workflowsOver(deps: ClientDeps, services: PlainServices): Pick<C
     level: levelOver(deps),
     waitFor: (goals, o) => waitForGoals(deps, goals, o),
   }
-}
-
-/** A one-off command gets the service's newest spec, which may not be the one that serves. */
-function unpromotedText({ name, specVersion, rollout }: Service): string | undefined {
-  if (rollout === undefined || rollout.rollback !== undefined || hasEnded(rollout)) return undefined
-  const isCanary = rollout.canary !== undefined && rollout.canary.state !== 'promoted'
-  if (!isCanary && rollout.phase !== 'paused') return undefined
-  const state = isCanary ? 'which has not been promoted' : 'whose rollout is paused'
-  return `the command runs in version ${specVersion} of ${name}, ${state}; see skein rollout status ${name}`
 }

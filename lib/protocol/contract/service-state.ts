@@ -117,6 +117,8 @@ export interface Rollout {
   readonly restartOf?: number
   /** The newest replaced spec version that had run healthy. */
   readonly lastGoodVersion?: number
+  /** The spec of that version, while the rollout is paused or its canary has not been promoted. `services.run` uses it. */
+  readonly servingSpec?: ServiceSpec
   /** A line for each access rule of a route that the rollback removed or changed. Absent if none, and after the next write. */
   readonly warnings?: readonly string[]
   /** A rollback has restored a version that had already finished, and does not run it again. The newer version's output stays. */

@@ -131,17 +131,19 @@ t.test('a deploy that only starts the stack retries its cancelled first migratio
   t.strictSame(log, ['+m1', '-m1', '+m1', 'm1 done', '+v1'])
 })
 
-t.test('a one-off command warns if it runs in a canary version that has not been promoted', async (t) => {
+t.test('a one-off command runs in the version that serves, until a canary is promoted', async (t) => {
   const { client } = await startRecordingCluster(t)
   const deploy = { replicas: 2, update_config: { 'x-skein-canary': { promote: 'manual' } } }
-  const messages: string[] = []
-  for (const command of ['serve v1', 'serve v2']) {
-    await resultCodeOf(client.stacks.deploy(stackOf({ web: { command, deploy } })))
-    await client.services.run('shop_web', ['work', 'console', '1'], { onWarning: (text) => void messages.push(text) })
+  const versionOfRun = async () => {
+    const { id } = await client.services.run('shop_web', ['work', 'console', '1000'])
+    return (await client.services.get(id)).spec.task.env?.V
   }
-  t.strictSame(messages, [
-    'the command runs in version 2 of shop_web, which has not been promoted; see skein rollout status shop_web',
-  ])
+  for (const V of ['one', 'two'])
+    await resultCodeOf(client.stacks.deploy(stackOf({ web: { command: 'serve v1', environment: { V }, deploy } })))
+  await client.services.scale('shop_web', 3)
+  t.equal(await versionOfRun(), 'one')
+  await client.services.promoteRollout('shop_web')
+  t.equal(await versionOfRun(), 'two')
 })
 
 t.test('a failed release succeeds after a retry, although its finished migration has no running task', async (t) => {

@@ -193,7 +193,8 @@ t.test('a history from the minimum level keeps its finished work and its rollbac
 
 t.test('work is finished only while its data exists', async (t) => {
   const { ran, serving, drivers } = app()
-  const peer = await startPeer(t, { name: 'h1', drivers: [...drivers(), new FileHost(t).driver()] })
+  const host = new FileHost(t)
+  const peer = await startPeer(t, { name: 'h1', drivers: [...drivers(), host.driver()] })
   const db = { image: `registry.test/db@sha256:${'0'.repeat(64)}`, command: 'serve', volumes: ['data:/data'] }
   const deploy = (version: number) =>
     deployerOf(peer)(
@@ -224,4 +225,15 @@ t.test('work is finished only while its data exists', async (t) => {
   await restored.services.restart('shop_migrate')
   await restored.stacks.start('shop')
   t.strictSame([ran, [...serving]], [['migration2'], ['2']])
+  await restored.stop()
+
+  // Here the data comes back, so a later loss has nothing to do with the restore.
+  const again = await restoreBackup(file, { dir: freshDir(t), name: 'h1', passphrase })
+  const whole = await startPeer(t, { dir: again.dir, drivers: [...drivers(), host.driver()] })
+  await pass(20_000)
+  t.strictSame([...serving], ['2'])
+  await whole.services.stop('shop_db')
+  await whole.volumes.bind('shop_data', 'h1', { empty: true })
+  await pass(20_000)
+  t.equal((await whole.services.get('shop_web')).stopped, undefined)
 })

@@ -37,6 +37,11 @@ export function presentRollout(
   const reason = [history, advice].filter((text) => text !== '').join('; ')
   // Warn of route access rules that the rollback removed or changed, until the service is written again.
   const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
+  const isHeld =
+    rollback === undefined &&
+    !hasEnded(record) &&
+    (record.phase === 'paused' || (record.canary && record.canary.stage !== 'promoted'))
+  const servingSpec = isHeld && good ? view.spec(service.id, good.specVersion)?.source : undefined
   const rollout: Rollout = {
     specVersion,
     phase,
@@ -51,6 +56,7 @@ export function presentRollout(
     ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
     ...(restartOf !== undefined && { restartOf }),
     ...(good && { lastGoodVersion: good.specVersion }),
+    ...(servingSpec && { servingSpec }),
     ...(warnings.length > 0 && { warnings }),
     ...(isRunSkipped && { isRunSkipped }),
     ...presentCanary(service, record),
