@@ -44,6 +44,8 @@ export interface LinkSelector {
   better(than: Link): Promise<boolean>
   /** Reports how long a successful call took. */
   onResponse?(link: Link, tookMs: number): void
+  /** Reports that a lease was renewed over this link. */
+  onRenewal?(link: Link): void
   /** Returns an unsubscribe function. */
   onMove?(observer: (move: LinkSwitch) => void): () => void
 }
@@ -159,6 +161,7 @@ export class LinkCaller implements ControlCaller {
       const sentMs = clock.now()
       const response = await link.call(wireNameOf(method), envelope, options)
       choice.onResponse?.(link, clock.now() - sentMs)
+      if (traitsOf(method).lane === 'upkeep') choice.onRenewal?.(link)
       return response
     } catch (error) {
       if (!elsewhere.signal.aborted || o.signal?.aborted) throw error

@@ -7,6 +7,8 @@ import type { LinkSwitch } from './link-caller.js'
 import { knowsLeader } from './manager-status.js'
 
 const dialMs = 2_000
+/** A client with a lease keeps this many further links, and replaces lost ones at every `everyRenewals`th renewal. */
+const spares = { count: 2, everyRenewals: 10 }
 
 /** An alternative manager. Its address is dialled if there is no link yet. */
 export interface OtherManager {
@@ -22,6 +24,8 @@ export interface ReachableManagers {
   others(than: Link): readonly OtherManager[]
   /** Opens an additional link, which can be closed without affecting existing links. */
   dial(address: string): Promise<Link>
+  /** The addresses at which a client may open spare links. A peer has its own links to the managers. */
+  candidates?(than: Link): Promise<readonly string[]>
 }
 
 /**
@@ -33,6 +37,9 @@ export class ManagerSelector {
   readonly #managers: ReachableManagers
   readonly #shortcut: LeaderShortcut | undefined
   #chosen: Link | undefined
+  /** The link of the latest renewal. */
+  #renewing: Link | undefined
+  #renewals = 0
   #searching: Promise<boolean> | undefined
   /** Every link that was dialled and chosen, by address. Old links stay open because streams may still use them. */
   readonly #dialled = new Map<string, Link>()
@@ -55,6 +62,11 @@ export class ManagerSelector {
 
   /** @throws as `ReachableManagers.any` */
   async link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
+    if (this.#renewing?.isUp === false && this.chosen === undefined) {
+      this.#renewing = undefined
+      this.#chosen = [...this.#dialled.values()].find(({ isUp }) => isUp)
+      if (this.#chosen !== undefined) this.#detours.delete(this.#chosen)
+    }
     return this.chosen ?? (await this.#managers.any(deadlineMs, signal))
   }
 
@@ -75,6 +87,28 @@ export class ManagerSelector {
   onResponse(link: Link, tookMs: number): void {
     if ((this.chosen ?? link) === link && this.#shortcut?.isDueAfter(tookMs))
       void this.#switchToLeaderIfFaster(link, this.#shortcut)
+  }
+
+  /**
+   * When a manager dies, the others cannot complete the handshakes of all its clients before their leases run out. So a client
+   * that holds a lease connects to them in advance.
+   */
+  onRenewal(link: Link): void {
+    this.#renewing = link
+    if (this.#renewals++ % spares.everyRenewals === 0) void this.#dialSpares(link)
+  }
+
+  async #dialSpares(current: Link): Promise<void> {
+    const open = () => [current, ...this.#dialled.values()].filter(({ isUp }) => isUp)
+    for (const address of (await this.#managers.candidates?.(current).catch(() => [])) ?? []) {
+      if (new Set(open()).size > spares.count) return
+      if (open().some(({ dialledAt }) => dialledAt === address)) continue
+      const link = await this.#managers.dial(address).catch(() => undefined)
+      if (link === undefined) continue
+      const { role, node } = link.identity
+      if (role === 'manager' && !open().some(({ identity }) => identity.node === node)) this.#remember(link)
+      else link.close('not in use')
+    }
   }
 
   async #switchToLeaderIfFaster(from: Link, shortcut: LeaderShortcut): Promise<void> {

@@ -21,6 +21,7 @@ function selectorOver(responses: Record<string, StatusResponse>, faster = '') {
     let isUp = true
     const link = {
       identity: { node, role: 'manager' },
+      dialledAt: node,
       get isUp() {
         return isUp
       },
@@ -43,6 +44,7 @@ function selectorOver(responses: Record<string, StatusResponse>, faster = '') {
     {
       any: async () => first,
       others: (than) => names.filter((name) => name !== than.identity.node).map((address) => ({ address })),
+      candidates: async (than) => names.filter((name) => name !== than.identity.node),
       async dial(address) {
         dials.push(address)
         return linkTo(address)
@@ -97,6 +99,23 @@ t.test('a previously chosen link stays open and is reused, because streams may s
   }
   t.equal(dials.filter((address) => address === 'm2').length, 1)
   t.notOk(closed.includes('m2'))
+})
+
+t.test("a client with a lease has two spare links, so its manager's death needs no dial", async (t) => {
+  const status = { leader: 'm1' }
+  const { choice, first, chosen, dials } = selectorOver({ m1: status, m2: status, m3: status, m4: status })
+  const renew = async (count: number): Promise<void> => {
+    for (let done = 0; done < count; done++) {
+      choice.onRenewal(await choice.link(1_000, undefined))
+      await setImmediate()
+    }
+  }
+  await renew(20)
+  t.same([await chosen(), dials.splice(0)], ['m1', ['m2', 'm3']])
+  first.close('it has died')
+  t.same([await chosen(), dials], ['m2', []])
+  await renew(10)
+  t.equal(dials.length, 1, 'the lost spare is replaced')
 })
 
 t.test('a process that has stopped its links finds no better manager', async (t) => {
