@@ -27,7 +27,6 @@ export class SlotFiller {
   readonly #mayRun: (task?: Task) => boolean
   /** Tasks that stop now, after which their slots are filled again. */
   readonly #replaced: ReadonlySet<Task>
-  /** Slots whose broken old task makes way for a canary of the new version. */
   readonly #takenOver: ReplacementPlan['takenOver']
 
   /** Creates a successor in each slot whose replacement has `begun`, and shuts down the `stopped` tasks. */
@@ -49,10 +48,11 @@ export class SlotFiller {
    */
   fill(slotState: SlotState): void {
     const { slot, occupancy } = slotState
-    const { view, service, nowMs } = this.#context
-    if (this.#takenOver?.has(slot.number)) {
+    const { view, nowMs } = this.#context
+    const takeOverVersion = this.#takenOver?.get(slot.number)
+    if (takeOverVersion !== undefined) {
       for (const task of slot.tasks.filter(isMeantToRun)) this.changes.shutdown(task)
-      this.#create(slotState, undefined, service.specVersion)
+      this.#create(slotState, undefined, takeOverVersion)
       return
     }
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined

@@ -6,6 +6,7 @@
 import { declaredReplicas } from '../../../model/spec/service.js'
 import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
 import { awaitedUntilMs } from '../../../model/tasks/outliving.js'
+import { lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { viableTasks } from '../slots.js'
@@ -16,13 +17,13 @@ import { retryAtMs } from './failure.js'
 import { attemptEndMs } from './next-version.js'
 import type { ReplacementPlan } from './replacement.js'
 import type { SlotSummary } from './slot-summary.js'
+import { hasData } from './trial-slots.js'
 
 export interface Canaries {
   /** The chosen slots, each with its canary if it has one. */
   readonly slots: readonly { readonly slotState: SlotState; readonly task: Task | undefined }[]
   /** The slots that get a canary beside their old task in this plan. */
   readonly begun: ReplacementPlan['begun']
-  /** The slots whose broken old task makes way for a stop-first canary. */
   readonly takenOver?: ReplacementPlan['takenOver']
   readonly stopped: readonly Task[]
   /** The canaries of slots that the service no longer has. */
@@ -72,8 +73,12 @@ export function* canariesOf(
   if (!isBeside) {
     const numbers = new Set(chosen.map(({ slot }) => slot.number))
     summary.outdated = summary.outdated.filter(({ task }) => numbers.has(task.slot) || task.specVersion >= canary.fromVersion)
-    const broken = isStopped(context) ? [] : chosen.filter((slotState) => isBroken(context, canary, slotState))
-    return { slots, begun: [], takenOver: new Set(broken.map(({ slot }) => slot.number)), stopped: [], surplus: [] }
+    const takenOver = new Map<number, number>()
+    for (const { slot } of isStopped(context) ? [] : slotStates.filter((slotState) => isBroken(context, canary, slotState))) {
+      const specVersion = numbers.has(slot.number) ? service.specVersion : fallbackOf(context, slot.tasks)
+      if (specVersion !== undefined) takenOver.set(slot.number, specVersion)
+    }
+    return { slots, begun: [], takenOver, stopped: [], surplus: [] }
   }
   for (const [number, tasks] of bySlot) summary.recordCrash({ number, tasks })
   const retained = new Set(slots.flatMap(({ task }) => (task === undefined || summary.isOverdue(task) ? [] : [task])))
@@ -109,6 +114,13 @@ function isBroken({ ranking, freshness }: RolloutContext, canary: OpenCanary, { 
   // A slot that a rollback has yet to bring up again is still down because of the version before.
   const hasNeverWorked = tasks.slice(-2).some(({ specVersion }) => !ranking.isGood(specVersion))
   return (hasCrashed || hasNeverWorked) && freshness.canReplace(last)
+}
+
+/** The last good version, for a slot that is down on an unproven one. That one may have changed a slot's data, which then waits. */
+function fallbackOf(context: RolloutContext, tasks: readonly Task[]): number | undefined {
+  const last = tasks.findLast(({ desired }) => desired !== 'remove')
+  if (last === undefined || context.ranking.isGood(last.specVersion) || hasData(context, last)) return undefined
+  return lastGood(context.service.kept)?.specVersion
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */

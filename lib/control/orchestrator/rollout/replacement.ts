@@ -34,8 +34,8 @@ export interface ReplacementPlan {
   readonly stranded: readonly Task[]
   /** Tasks that stop, after which their slots are filled again. */
   readonly replaced: readonly Task[]
-  /** Slots whose broken old task makes way for a stop-first canary. */
-  readonly takenOver?: ReadonlySet<number> | undefined
+  /** By slot, the spec version that replaces a broken old task during a stop-first canary. */
+  readonly takenOver?: ReadonlyMap<number, number> | undefined
 }
 
 export const noMoves: ReplacementPlan = { begun: [], stopped: [], stranded: [], replaced: [] }

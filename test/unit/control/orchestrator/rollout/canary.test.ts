@@ -353,3 +353,13 @@ t.test('a stop-first canary with the fix replaces the slot that a broken version
   sim.deploy('v2').run()
   t.strictSame([stateOf(sim), versions(sim)], ['waiting', 'v2'], 'a version that was good, and crashes now')
 })
+
+t.test('replicas that a broken version holds down return to the good one while its fix is a canary', async (t) => {
+  for (const broken of ['hangs', 'unready']) {
+    const update = { order: 'stop-first', parallelism: 3 } as const
+    const sim = new RolloutSimulation({ mode: { replicas: 4 }, routes, update })
+    t.equal(versions(sim.deploy(broken).run(5_000)).replaceAll(broken, '').trim(), 'v1')
+    sim.deploy('v3', { update: { ...update, canary: { promote: 'manual' } } }).run()
+    t.strictSame([stateOf(sim), versions(sim)], ['waiting', 'v1 v1 v1 v3'], broken)
+  }
+})
