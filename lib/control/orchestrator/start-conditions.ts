@@ -9,7 +9,8 @@ import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/healt
 import { isScheduled } from '../../model/spec/migration.js'
 import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
-import type { Release } from '../../model/stacks/release.js'
+import { haveSameTemplate } from '../../model/spec/spec-settings.js'
+import { marksOf, type Release } from '../../model/stacks/release.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isUnderWay, restoresGood } from '../../model/tasks/rollout.js'
@@ -205,17 +206,32 @@ function dependencyGate(
   // So has a scheduled job that has passed this gate before.
   const hasRun = isProven(waiting) || (isScheduled(waiting.spec) && waiting.hasPassed)
   if (isUpdated && hasRun && view.runningOfService(other.id).size > 0) return open
-  // Without replicas, a version meets every condition, but has not run its pre-deploy command.
-  if (
-    isScheduled(waiting.spec) &&
-    !waiting.hasPassed &&
-    other.spec.mode?.replicas === 0 &&
-    preDeployGate(view, other).state !== 'open'
-  )
-    return { state: 'wait', reason: `waits for the pre-deploy task of ${name}, which has no replicas`, isStuck: true }
+  if (isScheduled(waiting.spec) && !waiting.hasPassed && lacksPreDeploy(view, waiting, other))
+    return {
+      state: 'wait',
+      reason: `waits for the pre-deploy task of ${name}, which was deployed without replicas`,
+      isStuck: true,
+    }
   const gate = other.rollout?.awaitsMember ? open : conditionGate(view, other, condition, seen)
   const isUndone = gate.state !== 'failed' && wasRolledBackDuring(other, waiting)
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
+}
+
+/**
+ * Without replicas, a version meets every condition, but has not run its pre-deploy command. It never will if its service has
+ * returned to an earlier version.
+ */
+function lacksPreDeploy(view: StoreView, job: Service, other: Service): boolean {
+  if (other.spec.mode?.replicas === 0 && preDeployGate(view, other).state !== 'open') return true
+  const own = releaseBehind(view, job)?.release
+  const entryIn = (release: Release) => release.services.find(({ name }) => name === other.spec.name)
+  const specIn = (release: Release) => view.releasedSpec(release, entryIn(release)?.digest ?? '')
+  const [entry, spec] = own ? [entryIn(own), specIn(own)] : []
+  if (own === undefined || entry === undefined || spec?.preDeploy === undefined || haveSameTemplate(spec, other.spec))
+    return false
+  const { idle, worked, finished } = marksOf(own, entry)
+  if (!idle || worked || finished) return false
+  return view.releasesOf(own).some((each) => each.number < own.number && haveSameTemplate(specIn(each) ?? spec, other.spec))
 }
 
 /** Whether the dependency `other` meets the condition. `isStuck` marks a wait that nothing in progress will end. */

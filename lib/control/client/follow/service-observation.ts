@@ -97,7 +97,10 @@ async function evaluatePause(
 ): Promise<Evaluation> {
   const checked = progressInMode(service, tasks, progressInPause)
   const { isReached, exhausted } = checked
-  const hasFailed = exhausted !== undefined || (isReached && progressInPause(service, tasks).isBroken)
+  const { gate, rollout, running } = service
+  // A paused version does not pass its gate, and without a good version there is nothing else to start.
+  const cannotStart = !isReached && running === 0 && gate !== undefined && rollout?.phase === 'paused' && !rollout.lastGoodVersion
+  const hasFailed = cannotStart || exhausted !== undefined || (isReached && progressInPause(service, tasks).isBroken)
   return { checked, failure: hasFailed ? await failureOf(caller, service, tasks, { awaited, exhausted }) : undefined }
 }
 

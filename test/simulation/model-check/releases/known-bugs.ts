@@ -27,6 +27,9 @@ export const knownBugs: Readonly<Record<string, string>> = {
   "a service's rollback that fails undoes nothing": 'pre-deploy,deploy,deploy bad migration,service rollback to failed,rollback',
   'a rule that was added by hand stays one after a rollback': 'deploy,deploy,rule by hand,rollback,deploy without rule',
   'a migration that outlives its release counts as finished': 'pre-deploy,deploy,deploy in migration,rollback 1 back',
+  'a scale of a paused first version ends': 'pre-deploy,deploy crash,deploy bad migration,scale to zero,scale up',
+  'a scheduled job never runs a version whose migration was skipped':
+    'pre-deploy,seed on-failure,cron,deploy bad migration,scale to zero,deploy,repair,rollback,deploy bad migration,deploy without seed,rollback,rollback,deploy at zero,rollback',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

@@ -50,6 +50,8 @@ export class Oracle {
   untried: Task | undefined
   /** The version that the scheduled job runs. */
   report: string | undefined
+  /** An update has failed with no good version to return to. A scale does not resume it. */
+  #isPaused = false
   readonly #migration: 'job' | 'pre-deploy'
   /** The tasks of one-offs that have exited with 0 on today's data. */
   readonly #finished = new Set<string>()
@@ -82,8 +84,11 @@ export class Oracle {
     const task = { version: files.version, password: this.password }
     if (files.hasSeed) this.#job('seed', task, from)
     const isMigrated = this.#migration === 'pre-deploy' || this.#job('migrate', task, from)
+    const { replicas } = this
     if (isMigrated) this.replicas = files.replicas
     const hasSucceeded = isMigrated && this.#rollOut(task, from)
+    // An automatic rollback restores the whole spec.
+    if (!hasSucceeded && this.web !== undefined) this.replicas = replicas
     if (hasSucceeded) for (const path of files.rules) this.protectedPaths.add(path)
     if (hasSucceeded && this.untried === undefined) this.report = task.version
     if (number !== undefined)
@@ -117,7 +122,7 @@ export class Oracle {
   scale(replicas: number): void {
     const wasIdle = this.replicas === 0
     this.replicas = replicas
-    if (wasIdle) this.#tryAgain()
+    if (wasIdle && !this.#isPaused) this.#tryAgain()
   }
 
   /** A restart runs the pre-deploy command again. */
@@ -147,10 +152,13 @@ export class Oracle {
     // A pre-deploy command that has succeeded does not run again while the service keeps that task.
     const isRetry = isSame(this.untried, task) && this.#finished.has(this.#keyOf('migrate', task))
     const skips = isRetry || this.#migration === 'job' || this.#inherits('migrate', task, from) || isUnchanged
+    const isUpdate = this.untried !== undefined && (this.#isPaused || !isSame(this.untried, task))
     this.untried = isUnchanged ? undefined : task
+    this.#isPaused = false
     if (this.replicas === 0) return true
     const works = (skips || this.#run('migrate', task)) && !crashes(task.version)
     if (works) this.web = task
+    this.#isPaused = isUpdate && this.web === undefined
     // A version that fails is rolled back, if another has worked.
     if (this.web !== undefined) this.untried = undefined
     return works

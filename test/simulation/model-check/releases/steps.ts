@@ -187,7 +187,13 @@ export const steps: Readonly<Record<string, Step>> = {
     isPossible(o) {
       const [before, newest] = o.oracle.releases.slice(-2)
       const hasFailed = newest?.hasSucceeded === false && !newest.isRollback && before?.files.hasAdmin === newest.files.hasAdmin
-      return isServing(o) && o.variant.migration === 'pre-deploy' && hasFailed && newest.version !== o.oracle.web?.version
+      return (
+        isServing(o) &&
+        !o.isPaused &&
+        o.variant.migration === 'pre-deploy' &&
+        hasFailed &&
+        newest.version !== o.oracle.web?.version
+      )
     },
     async take(o) {
       const target = o.oracle.releases.at(-1) as Release
