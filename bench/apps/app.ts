@@ -37,9 +37,9 @@ const commands = {
     return await jobsPerSecond(target, count)
   },
   /** Resolves with the time of the grant. */
-  acquire: (name: string) => peer.locks.acquire(name).then(hostMs),
+  acquire: (name: string) => acquireUntilAbort(name).then(hostMs),
   async holdLock() {
-    held = (await peer.locks.acquire(peer.id)).signal
+    held = await acquireUntilAbort(peer.id)
   },
   hasLostLock: () => held?.aborted !== false,
   /** Each block is a job, and runs while the app holds a lock. Counts lost locks and repeated jobs. */
@@ -77,3 +77,10 @@ process.on('message', ([name, argument]: [keyof Commands, never]) => {
   void Promise.resolve(commands[name](argument)).then((response) => process.send?.([response]))
 })
 process.send?.([''])
+
+/** A lock that is never released would delay the peer's stop. */
+async function acquireUntilAbort(name: string): Promise<AbortSignal> {
+  const { signal, release } = await peer.locks.acquire(name)
+  signal.addEventListener('abort', release)
+  return signal
+}

@@ -95,6 +95,8 @@ export const capabilities = {
 
   /** Votes that follow the running managers, and forgetting managers that stay away. */
   movingVotes: 11,
+  /** Reports of work that outlasts its abort, and `duties.release`. */
+  overrunClaims: 11,
   /** A node's proxy passes connections to a task that declares only the variable `PORT`. */
   envPorts: 11,
   /** Marks that record what the services of a release did. */

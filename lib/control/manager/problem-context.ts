@@ -83,6 +83,7 @@ export type ProblemFinder = (context: ProblemContext) => Iterable<FoundProblem>
 export type ProblemTopic =
   | Exclude<Problem['kind'], 'unreachable'>
   | 'crashes'
+  | 'overrun'
   | 'container'
   | 'lag'
   | 'elections'

@@ -7,7 +7,9 @@
 import { getEventListeners, setMaxListeners } from 'node:events'
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
+import { deferred } from '../../base/async/deferred.js'
 import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
+import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { rejectGenerator } from '../../base/user-code.js'
@@ -28,9 +30,11 @@ import type {
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { countdown, headOf, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { List } from '../../protocol/contract/objects.js'
+import { readParams } from '../../protocol/contract/read-params.js'
 import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpectedOptionError } from './duty-options.js'
 import { type DutyOffer, DutyRunner, holdForWork } from './duty-runner.js'
+import { defaultStopMs, GracefulStop, settleMs } from './graceful-stop.js'
 import type { HeldLease } from './held-lease.js'
 import { LastWork } from './last-work.js'
 import { LeasePool } from './lease-pool.js'
@@ -49,6 +53,8 @@ interface FinishingWork {
   readonly runs: readonly Promise<void>[]
   /** Undefined unless the app has used `onStop`. */
   readonly lastWork: Promise<void> | undefined
+  /** Resolves when the stop's time for the holders of locks and duties is over. */
+  readonly overdue: Promise<void>
 }
 
 export class Coordinator {
@@ -66,6 +72,8 @@ export class Coordinator {
   readonly #workers = new Map<(timeoutMs: number | undefined) => Promise<void>, HandlerGroup>()
   readonly #lockBodies = new HandlerGroup()
   readonly #workFinished = new AbortController()
+  readonly #holdersStop: GracefulStop
+  readonly #hasStopped = deferred()
   #takesJobs = true
   #stopTimeoutMs: number | undefined
   #leadingTerm: number | undefined
@@ -78,6 +86,7 @@ export class Coordinator {
     this.#rejectionQueue = new RejectionQueue(deps)
     this.#locks = new OwnLocks(deps)
     this.#lastWork = new LastWork(deps, this.#pool)
+    this.#holdersStop = new GracefulStop(deps.clock)
     this.#warnings = new OptionWarnings(deps.logger)
     setMaxListeners(0, this.#workFinished.signal)
     // Attached to the public object under a symbol, so that `skein/queue` and `skein/cache` can use these leases.
@@ -127,6 +136,9 @@ export class Coordinator {
         const queued = this.#named.get(name)?.queued ?? Promise.resolve()
         await settlesWithin(o?.signal ? abortable(queued, o.signal, label) : queued, clock, rest().deadlineMs)
         await caller.call('duties.run', { name }, rest())
+      },
+      release: async (name, o) => {
+        await this.#deps.caller.call('duties.release', readParams('duties.release', { name }), headOf('duties.release', o))
       },
       evict: async (o) => void (await this.#deps.caller.call('duties.evict', {}, headOf('duties.evict', o))),
     },
@@ -217,10 +229,12 @@ export class Coordinator {
     for (const runner of this.#runners)
       if (runner.offer.wanted.kind === 'singleton' && runner.lease === undefined) void runner.stop('this process is stopping')
     this.#takesJobs = false
-    return { lastWork: this.#lastWork.finish(timeoutMs), ...this.#finishJobs(timeoutMs) }
+    const isDefault = timeoutMs === undefined
+    const overdue = this.#holdersStop.wait([], this.#hasStopped.promise, timeoutMs ?? defaultStopMs, { isDefault })
+    return { overdue, lastWork: this.#lastWork.finish(timeoutMs), ...this.#finishJobs(timeoutMs) }
   }
 
-  #finishJobs(timeoutMs: number | undefined): Omit<FinishingWork, 'lastWork'> {
+  #finishJobs(timeoutMs: number | undefined): Pick<FinishingWork, 'jobs' | 'runs'> {
     const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
     return {
       jobs: [...this.#workers.keys()].map((finish) => finish(timeoutMs)),
@@ -236,17 +250,17 @@ export class Coordinator {
 
   /**
    * Lets queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
-   * released, and ends the leases. Never rejects. Idempotent.
+   * released, and ends the leases. A lease whose work outlasts the stop's time is only no longer renewed. Never rejects. Idempotent.
    * @param quorumGone Aborts when too few managers remain to respond.
    * @param together The coordinators of the process's namespaces, which stop now too. Their work is awaited as well.
    */
   stop(quorumGone?: AbortSignal, together: readonly Coordinator[] = []): Promise<void> {
-    this.#stopped ??= this.#stop(quorumGone, together)
+    this.#stopped ??= this.#stop(quorumGone, together).finally(this.#hasStopped.resolve)
     return this.#stopped
   }
 
   async #stop(quorumGone: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
-    const { jobs, runs } = this.#finishOnce()
+    const { jobs, runs, overdue } = this.#finishOnce()
     if (jobs.length + runs.length > 0) {
       // Without a quorum, no completion could commit.
       const unlisten = whenAborted(quorumGone, () => this.#finishJobs(0))
@@ -267,13 +281,26 @@ export class Coordinator {
       for (const runner of all.flatMap((each) => [...each.#runners])) runner.assumeAbortSeen()
     this.#workFinished.abort(stoppedError('queue'))
     if (runners.length === 0 && this.#pool.isEmpty) return await this.#pool.close(stoppedError('lease'))
-    void this.#locks.abortHeld(stoppedError('lock'))
-    await Promise.all(runners.map((runner) => runner.settled))
+    // More time would not help a callback that awaits this stop.
+    const locksOverdue = Promise.race([overdue, this.#lockBodies.deadlocked.promise])
+    void this.#locks.abortHeld(stoppedError('lock'), locksOverdue)
+    const settled = Promise.all(runners.map((runner) => runner.settled))
+    if (!(await settlesWithin(settled, this.#deps.clock, settleMs))) await Promise.race([settled, overdue])
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.
     this.#locks.rejectFurther(stoppedError('lock'))
-    await this.#locks.abortHeld(stoppedError('lock'))
+    await this.#locks.abortHeld(stoppedError('lock'), locksOverdue)
+    this.#abandonOverrun()
     await this.#waitBriefly(released, quorumGone)
     await this.#waitBriefly(this.#pool.close(stoppedError('lease')), quorumGone)
+  }
+
+  /** Leaves the names of unfinished work to expire, which gives the process time to exit before another one takes over. */
+  #abandonOverrun(): void {
+    const [first, ...others] = this.#pool.abandonOverrun(stoppedError('lease'))
+    if (first === undefined) return
+    const label = `${first}${others.length > 0 ? ` and ${others.length} more` : ''}`
+    const message = `${label}: still held when the stop timed out, so its lease is no longer renewed; exit this process now. Return or release when the signal aborts, or raise the timeoutMs of stop()`
+    this.#deps.logger.warn({}, message)
   }
 
   #finishOnce(): FinishingWork {
@@ -313,24 +340,26 @@ export class Coordinator {
       const [graceMs, reason] = [this.#graceOf(offer, o), 'the app withdrew the work']
       const finished =
         graceMs === undefined ? runner.stop(reason) : runner.finish(graceMs, reason).then(() => runner.stop(reason))
-      await awaitStop(
-        finished.then(() => void this.#runners.delete(runner)),
-        [runner.handlers],
-      )
+      const released = finished.then(() => void this.#runners.delete(runner))
+      // Work that takes even longer keeps its name, because this process goes on renewing its lease.
+      const waitMs = Math.min((graceMs ?? 0) + defaultStopMs, timerMaxMs)
+      await awaitStop(settlesWithin(released, this.#deps.clock, waitMs), [runner.handlers])
     }
     return { stop, [Symbol.asyncDispose]: () => stop(), [Symbol.dispose]: () => void stop() }
   }
 
   /** The time that a registration's `stop` gives its run. It never throws, and as a listener it may receive anything. */
   #graceOf({ label, wanted }: DutyOffer, o: { readonly timeoutMs?: unknown } | undefined): number | undefined {
-    this.#warnings.bareNumber(`${label}: stop`, o, 'timeoutMs')
     if (o?.constructor === Object) warnOfUnknownOptions(`${label}: stop`, o, ['timeoutMs'], { ignored: sharedOptions })
     const timeoutMs = o?.timeoutMs
-    if (timeoutMs === undefined) return undefined
-    if (wanted.kind === 'schedule' && typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs
-    const problem = wanted.kind === 'schedule' ? 'expected a number of milliseconds' : 'only a cron job has this option'
-    this.#warnings.ofWrite(`${label}: stop: timeoutMs: ${problem}, so the work is aborted at once`)
-    return undefined
+    if (timeoutMs === undefined && typeof o !== 'number') return undefined
+    if (wanted.kind !== 'schedule') {
+      this.#warnings.ofWrite(`${label}: stop: timeoutMs: only a cron job has this option, so the signal aborts at once`)
+      return undefined
+    }
+    if (typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs
+    this.#warnings.ofWrite(`${label}: stop: expected { timeoutMs } with milliseconds, so a run gets ${defaultStopMs} ms`)
+    return defaultStopMs
   }
 
   #rejectTaken(label: string, name: string): void {

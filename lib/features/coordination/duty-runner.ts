@@ -3,7 +3,7 @@
  * claim for its name, and the cluster grants one claim at a time.
  *
  * The time during which this process holds the grant is its turn. The runner calls the app's function (the "work") during a turn,
- * then releases the claim and queues again.
+ * then releases the claim and queues again. Aborted work keeps the claim until it returns.
  */
 
 import { abortable, whenAborted } from '../../base/async/abort.js'
@@ -18,7 +18,7 @@ import { rejectGenerator } from '../../base/user-code.js'
 import { runErrorCharsMax } from '../../model/apps/lease.js'
 import type { ClaimGrant, Turn } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
-import { GracefulStop } from './graceful-stop.js'
+import { defaultStopMs, GracefulStop, settleMs } from './graceful-stop.js'
 import type { HeldLease } from './held-lease.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
@@ -38,10 +38,6 @@ export interface DutyOffer {
 /** `interrupted`: the work returned, but may have returned early because it noticed an abort. */
 type WorkOutcome = 'returned' | 'interrupted' | { readonly error: unknown }
 
-/** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
-export const settleMs = 5_000
-/** How long a stop without `timeoutMs` lets a scheduled run go on. With `settleMs`, this stays below those 10 s. */
-const runStopMs = 3_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
@@ -72,7 +68,7 @@ export class DutyRunner {
     this.#gracefulStop = new GracefulStop(deps.clock)
   }
 
-  /** Resolves when the work has settled, or has ignored its signal for `settleMs`. */
+  /** Resolves when the work has settled, or waiting for it is useless. See `#unlessStuck`. */
   get settled(): Promise<unknown> {
     return this.#settled
   }
@@ -112,7 +108,7 @@ export class DutyRunner {
       claim.yield()
       const running = this.#signal === undefined ? [] : [{ lease: claim.lease, work: claim.ticket }]
       const finished = Promise.race([over, this.handlers.deadlocked.promise])
-      await this.#gracefulStop.wait(running, finished, timeoutMs ?? runStopMs, { isDefault: timeoutMs === undefined })
+      await this.#gracefulStop.wait(running, finished, timeoutMs ?? defaultStopMs, { isDefault: timeoutMs === undefined })
     }
     void this.stop(reason)
   }
@@ -156,7 +152,7 @@ export class DutyRunner {
       .run(() => rejectGenerator('the work', work(turn)))
       .then(afterReturn, (error: unknown): WorkOutcome => ({ error }))
     this.#work = ended
-    const outcome = await this.#unlessStuck(ended, own.signal)
+    const outcome = await this.#unlessStuck(claim, ended, own.signal, limit.expired)
     settled.resolve()
     this.#signal = undefined
     const overdue = limit.end()
@@ -183,17 +179,20 @@ export class DutyRunner {
     return Math.max(1, await claim.lease.call('runs.end', { ...end, error }))
   }
 
-  /** Aborts the run at its time limit. `end` returns the error if that happened. */
-  #startTimeout(run: AbortController, timeoutMs: number | undefined): { end(): SkeinError | undefined } {
-    if (timeoutMs === undefined) return { end: () => undefined }
+  /** Aborts the run at its time limit. `end` returns the error if that was the first abort. */
+  #startTimeout(run: AbortController, timeoutMs: number | undefined): { expired: AbortSignal; end(): SkeinError | undefined } {
+    const expiry = new AbortController()
+    if (timeoutMs === undefined) return { expired: expiry.signal, end: () => undefined }
     let error: SkeinError | undefined
     const cancel = this.deps.clock.after(timeoutMs, () => {
+      expiry.abort()
       if (run.signal.aborted) return
       const message = `the run timed out after ${timeoutMs} ms; if it needs longer, raise timeoutMs`
       error = new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: this.offer.label, timeoutMs })
       run.abort(error)
     })
     return {
+      expired: expiry.signal,
       end() {
         cancel()
         return error
@@ -202,27 +201,36 @@ export class DutyRunner {
   }
 
   /**
-   * Resolves with the outcome, or with `stuck` if the work still runs `settleMs` after an abort, or is waiting for its own stop.
+   * Resolves with the outcome, or with `stuck` if the work is waiting for its own stop. Work that still runs `settleMs` after an
+   * abort is also `stuck` once its lease has ended, or the time limit that the app has set for it.
    * @param aborted Must not be the signal that the work received. A listener on that one counts as the work noticing the abort.
    */
-  #unlessStuck(ended: Promise<WorkOutcome>, aborted: AbortSignal): Promise<WorkOutcome | 'stuck'> {
+  #unlessStuck(
+    claim: OwnClaim,
+    ended: Promise<WorkOutcome>,
+    aborted: AbortSignal,
+    expired: AbortSignal,
+  ): Promise<WorkOutcome | 'stuck'> {
     const result = deferred<WorkOutcome | 'stuck'>()
     void ended.then(result.resolve)
-    let cancel: (() => void) | undefined
-    const unlisten = whenAborted(aborted, () => {
-      if (this.#active?.signal.aborted !== false) void this.handlers.deadlocked.promise.then(() => result.resolve('stuck'))
-      cancel = this.deps.clock.after(settleMs, () => {
-        this.warn(
-          `the work ignores its signal: it still runs ${settleMs} ms after the abort, and another peer may take over. Make it return when the signal aborts`,
-        )
-        result.resolve('stuck')
-      })
-    })
-    const done = (): void => {
-      unlisten()
-      cancel?.()
+    const giveUp = (): void => result.resolve('stuck')
+    const undo: (() => void)[] = []
+    const onOverrun = (): void => {
+      const isKept = claim.lease.isLive() && !expired.aborted
+      const effect = isKept ? 'no other process can take over' : 'the next run may overlap with it'
+      this.warn(
+        `the work ignores its signal: it still runs ${settleMs} ms after the abort, and ${effect}. Make it return when the signal aborts`,
+      )
+      if (isKept) claim.reportOverrun(this.offer.label)
+      undo.push(whenAborted(claim.lease.signal, giveUp), whenAborted(expired, giveUp))
     }
-    return result.promise.finally(done)
+    const unlisten = whenAborted(aborted, () => {
+      if (this.#active?.signal.aborted !== false) void this.handlers.deadlocked.promise.then(giveUp)
+      undo.push(this.deps.clock.after(settleMs, onOverrun))
+    })
+    return result.promise.finally(() => {
+      for (const each of [unlisten, ...undo]) each()
+    })
   }
 
   async #takeTurns(signal: AbortSignal): Promise<void> {

@@ -7,6 +7,11 @@ import { abortable } from '../../base/async/abort.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import type { HeldLease } from './held-lease.js'
 
+/** How long a stop without `timeoutMs` waits for the app's work. */
+export const defaultStopMs = 30_000
+/** Aborted work has at least this long to return, even after the stop's timeout. Work that takes longer is reported. */
+export const settleMs = 5_000
+
 export interface RunningWork {
   readonly lease: HeldLease
   /** The id of a queue worker, or of the claim under which a schedule runs. */

@@ -18,6 +18,8 @@ import { type LeaseRenewal, leaseLost } from './lease-renewal.js'
 import { callDeadlineMs } from './renewer.js'
 
 export interface ClaimListener {
+  /** The claim's label, while its work still runs long after its abort. */
+  readonly overrun: string | undefined
   granted(grant: ClaimGrant): void
   lost(reason: unknown): void
 }
@@ -167,6 +169,13 @@ export class HeldLease {
   /** Aborts all claims, then informs the leader. Never rejects. */
   close(reason: unknown): Promise<void> {
     return this.#renewer.close(reason)
+  }
+
+  /** Stops renewing if aborted work still runs under this lease, and returns the labels of that work. */
+  abandonIfOverrun(reason: unknown): readonly string[] {
+    const labels = [...this.claims.values()].flatMap(({ overrun }) => overrun ?? [])
+    if (labels.length > 0) void this.#renewer.close(reason, { isAbandoned: true })
+    return labels
   }
 
   connectionBroke(): void {

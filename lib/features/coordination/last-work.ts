@@ -15,12 +15,12 @@ import { rejectGenerator } from '../../base/user-code.js'
 import type { OnStop } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
 import { defaultTerms, unexpectedOptionError } from './duty-options.js'
+import { defaultStopMs } from './graceful-stop.js'
 import type { HeldLease } from './held-lease.js'
 import type { LeasePool } from './lease-pool.js'
 
 type Work = Parameters<OnStop['onStop']>[0]
 
-const defaultTimeoutMs = 30_000
 /** Without a leader, the work begins after this time. */
 const announcementMs = 500
 const retryMs = 1_000
@@ -58,7 +58,7 @@ export class LastWork {
    * Runs all the work at once. Resolves when it has ended or its time is over, and never rejects. A later call can only shorten the
    * wait. Undefined if nothing is registered.
    */
-  finish(timeoutMs = defaultTimeoutMs): Promise<void> | undefined {
+  finish(timeoutMs = defaultStopMs): Promise<void> | undefined {
     if (!this.#stopping.signal.aborted && this.#registered.size > 0) this.#finished = this.#runAll()
     this.#stopping.abort()
     if (this.#finished === undefined) return undefined

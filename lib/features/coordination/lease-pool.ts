@@ -63,6 +63,11 @@ export class LeasePool {
     for (const lease of this.#open) lease.connectionBroke()
   }
 
+  /** See `HeldLease.abandonIfOverrun`. */
+  abandonOverrun(reason: Error): readonly string[] {
+    return [...this.#open].flatMap((lease) => lease.abandonIfOverrun(reason))
+  }
+
   async close(reason: Error): Promise<void> {
     this.#closed.abort(reason)
     await Promise.all([...this.#open].map((lease) => lease.close(reason)))

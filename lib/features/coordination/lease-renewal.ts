@@ -48,8 +48,8 @@ export interface LeaseRenewal {
     signal: AbortSignal,
     take: (item: MethodResult<M>) => void,
   ): Promise<void>
-  /** Never rejects. Idempotent. */
-  close(reason: unknown): Promise<void>
+  /** Never rejects. Idempotent. With `isAbandoned` the leader is not informed, and ends the lease as after a crash. */
+  close(reason: unknown, o?: { readonly isAbandoned: boolean }): Promise<void>
   /** Absent where a thread watches the connections. */
   connectionBroke?(): Promise<void>
 }

@@ -20,6 +20,7 @@ export class OwnClaim implements ClaimListener {
   /** For a schedule: a run may have been requested. The holder resets this before it asks for that run. */
   isRunRequested = false
   onRunRequested: (() => void) | undefined
+  overrun: string | undefined
   readonly #ended = new AbortController()
   /** Created on first use, because the holder of a lock is never asked to hand it over. */
   #yielding: AbortController | undefined
@@ -92,8 +93,19 @@ export class OwnClaim implements ClaimListener {
     this.#grant.resolve(undefined)
   }
 
+  /**
+   * Tells the cluster that the work still runs after its abort, so that it reports a problem and lets an operator free the name.
+   * @param label Names the claim in messages.
+   */
+  reportOverrun(label: string): void {
+    this.overrun = label
+    // A cluster below the feature level rejects this. The claim is kept all the same.
+    this.lease.call('claims.overrun', { ticket: this.ticket }).catch(() => undefined)
+  }
+
   /** Never rejects. Idempotent. */
   release(reason: unknown): Promise<void> {
+    this.overrun = undefined
     this.lost(reason)
     this.#released ??= this.#pending.then(async (state) => {
       if (state === 'queued') await this.lease.drop(this.ticket)

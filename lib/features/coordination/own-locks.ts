@@ -6,7 +6,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { HolderDeps } from './deps.js'
-import { settleMs } from './duty-runner.js'
+import { settleMs } from './graceful-stop.js'
 import type { HeldLease } from './held-lease.js'
 import { LockLosses } from './lock-losses.js'
 import type { OwnClaim } from './own-claim.js'
@@ -16,19 +16,19 @@ interface HeldLock {
   readonly name: string
   /** Resolves when the app has released the lock, or the lease has ended. */
   readonly over: Promise<void>
-  /** Set by a stop. Resolves like `over`, but after `settleMs` at the latest. */
+  /** Set by a stop. Resolves like `over`, or when the stop gives up. */
   awaited?: Promise<void>
 }
 
 export class OwnLocks {
   readonly losses = new LockLosses()
-  readonly #deps: Pick<HolderDeps, 'clock' | 'logger'>
+  readonly #deps: Pick<HolderDeps, 'clock'>
   readonly #held = new Map<OwnClaim, HeldLock>()
   /** The calls of `acquire` that have no lock yet. */
   readonly #waits = new Set<AbortController>()
   #rejection: Error | undefined
 
-  constructor(deps: Pick<HolderDeps, 'clock' | 'logger'>) {
+  constructor(deps: Pick<HolderDeps, 'clock'>) {
     this.#deps = deps
   }
 
@@ -77,11 +77,14 @@ export class OwnLocks {
     for (const wait of this.#waits) wait.abort(reason)
   }
 
-  /** Aborts the signal of each held lock. The cluster keeps the lock meanwhile. Resolves when the app has released them all. */
-  async abortHeld(reason: Error): Promise<void> {
+  /**
+   * Aborts the signal of each held lock. The cluster keeps the lock meanwhile. Resolves when the app has released them all.
+   * @param overdue Ends the wait, but no sooner than `settleMs` after the abort.
+   */
+  async abortHeld(reason: Error, overdue: Promise<unknown>): Promise<void> {
     const fresh = [...this.#held].filter(([, { awaited }]) => awaited === undefined)
     if (fresh.length > 0) {
-      const awaited = this.#awaitRelease(fresh.map(([claim]) => claim))
+      const awaited = this.#awaitRelease(fresh, overdue)
       for (const [claim, held] of fresh) {
         held.awaited = awaited
         claim.abort(reason)
@@ -90,14 +93,10 @@ export class OwnLocks {
     await Promise.all(new Set([...this.#held.values()].flatMap(({ awaited }) => awaited ?? [])))
   }
 
-  async #awaitRelease(claims: readonly OwnClaim[]): Promise<void> {
-    const { clock, logger } = this.#deps
-    const left = (): HeldLock[] => claims.flatMap((claim) => this.#held.get(claim) ?? [])
-    await settlesWithin(Promise.all(left().map(({ over }) => over)), clock, settleMs)
-    const [first, ...others] = left()
-    if (first === undefined) return
-    const label = `lock ${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}`
-    const message = `${label}: not released ${settleMs} ms after the stop aborted the signal, so another process may take over. Release a lock when its signal aborts`
-    logger.warn({ lock: first.name }, message)
+  async #awaitRelease(locks: readonly (readonly [OwnClaim, HeldLock])[], overdue: Promise<unknown>): Promise<void> {
+    const released = Promise.all(locks.map(([, { over }]) => over))
+    if (await settlesWithin(released, this.#deps.clock, settleMs)) return
+    for (const [claim, { name }] of locks) if (this.#held.has(claim)) claim.reportOverrun(`lock ${name}`)
+    await Promise.race([released, overdue])
   }
 }

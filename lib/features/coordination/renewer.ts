@@ -131,14 +131,14 @@ class Renewer implements LeaseRenewal {
     }
   }
 
-  close(reason: unknown): Promise<void> {
+  close(reason: unknown, o?: { readonly isAbandoned: boolean }): Promise<void> {
     if (!this.signal.aborted) {
       this.#ended.abort(reason)
       this.#cancelExpiry?.()
       this.#cancelRenewals?.()
       this.#listener?.ended(reason)
       this.#stream?.cancel.abort()
-      this.#closed = this.#reportEnd()
+      if (!o?.isAbandoned) this.#closed = this.#reportEnd()
     }
     return this.#closed ?? Promise.resolve()
   }

@@ -21,6 +21,7 @@ import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { headOf, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { invalidOptionError, termsOf, unexpectedOptionError } from '../coordination/duty-options.js'
+import { defaultStopMs } from '../coordination/graceful-stop.js'
 import { holderOf, type LeaseProvider } from '../coordination/lease-provider.js'
 import { subscribeToEvents } from './activity/event-stream.js'
 import { JobAdder } from './adder.js'
@@ -43,7 +44,7 @@ import { JobResults } from './results.js'
 import { scheduledJobOptions, scheduleOf, scheduleOptions } from './schedules/request.js'
 import { addChannel, traced } from './tracing.js'
 import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
-import { defaultStopMs, JobWorker, type JobWorkerSettings } from './worker.js'
+import { JobWorker, type JobWorkerSettings } from './worker.js'
 
 /**
  * Job ids have 82 random bits. A collision with any of a million retained jobs would drop the new job, so the 62 bits of skein's

@@ -13,7 +13,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { rejectGenerator } from '../../base/user-code.js'
 import type { WorkerNotice } from '../../protocol/contract/apps/queues.js'
-import { GracefulStop } from '../coordination/graceful-stop.js'
+import { defaultStopMs, GracefulStop } from '../coordination/graceful-stop.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
@@ -30,8 +30,6 @@ export interface JobWorkerSettings extends Pick<AttemptDeps, 'queue' | 'handler'
   readonly lease: LeaseTerms
   readonly stopMs: number | undefined
 }
-
-export const defaultStopMs = 30_000
 
 /** How long a stop waits for the response to its last report. Without a response, the jobs are freed when the lease ends. */
 const lastReportTimeoutMs = 1_000

@@ -84,6 +84,8 @@ export interface LeaseClaim extends ClaimRequest, InNamespace {
   readonly sinceMs: number
   /** Set once the claim is granted. */
   readonly fence?: number
+  /** When the holder reported that its work still runs although its signal has aborted. */
+  readonly overrunMs?: number
 }
 
 export const runOutcomes = ['running', 'ok', 'failed', 'stopped', 'lost'] as const

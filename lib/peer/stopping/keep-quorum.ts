@@ -95,7 +95,7 @@ interface LeaseUse {
   readonly lastWork: LeaseRecord['lastWork']
   /** It holds a lock, or its process has last work. */
   readonly hasWrites: boolean
-  /** Its process is stopping, and still runs a job, a cron run or last work. */
+  /** Its process is stopping, and still runs a job, a cron run, last work, or work that has outlasted its abort. */
   readonly isFinishing: boolean
 }
 
@@ -107,6 +107,8 @@ function leaseUsesIn(view: StoreView): readonly LeaseUse[] {
     const held = claims.filter(({ kind, fence }) => kind !== 'schedule' && fence !== undefined)
     if (work.size + held.length === 0 && lastWork === undefined) return []
     const hasWrites = lastWork === 'registered' || held.some(({ kind }) => kind === 'lock')
-    return { node, lastWork, hasWrites, isFinishing: lastWork === 'running' || stopping.some((each) => work.has(each)) }
+    const isOverrun = lastWork === 'releasing' && claims.some(({ overrunMs }) => overrunMs !== undefined)
+    const isFinishing = lastWork === 'running' || isOverrun || stopping.some((each) => work.has(each))
+    return { node, lastWork, hasWrites, isFinishing }
   })
 }

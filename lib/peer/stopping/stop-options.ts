@@ -7,8 +7,9 @@ export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
   readonly drain?: boolean | undefined
   /**
-   * Milliseconds allowed for the drain, and for the work of `onStop`, running jobs and open connections to finish. Default 30,000, or the longest
-   * `drainMs` of a service. If you omit it, a job gets its worker's `stopMs`, and a cron run 3 s.
+   * Milliseconds allowed for the drain, and for the work of `onStop`, running jobs, cron runs, the holders of locks and singletons,
+   * and open connections to finish. Default 30,000, or for connections the longest `drainMs` of a service. If you omit it, a job
+   * gets its worker's `stopMs`.
    */
   readonly timeoutMs?: number | undefined
   /** `keep` leaves containers running for the next start, for which the cluster waits 60 s. Other tasks always stop. Default 'stop'. */

@@ -79,7 +79,7 @@ export class ThreadHost {
       call: ([method, params, head], signal) => caller.call(method, params as never, signal ? { ...head, signal } : head),
       stream: ({ id, verb, params, head }, signal) => this.pump(id, caller.stream(verb, params as never, signal, head), signal),
       openLease: (request) => this.#openLease({ ...deps, isInThread: true }, request),
-      closeLease: (id) => this.leases.get(id)?.close(undefined),
+      closeLease: ({ id, isAbandoned }) => this.leases.get(id)?.close(undefined, { isAbandoned }),
       followLease: async ({ id: to, lease, verb, params }, signal) =>
         await this.leases.get(lease)?.follow(verb, params as never, signal, (item) => this.urgent({ type: 'item', to, item })),
     })

@@ -106,7 +106,7 @@ export interface ThreadCalls
     readonly namespace: string | undefined
   }): Promise<Pick<LeaseRenewal, 'id' | 'ttlMs'>>
   followLease(request: StreamRequest & { readonly lease: number }, signal: AbortSignal): Promise<void>
-  closeLease(id: number): Promise<void> | undefined
+  closeLease(lease: { readonly id: number; readonly isAbandoned: boolean }): Promise<void> | undefined
   facts(): PeerProperties
   listen(event: keyof PeerEvents): void
   announce(request: Parameters<Peer['announce']>): void

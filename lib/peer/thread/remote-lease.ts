@@ -87,14 +87,14 @@ export class RemoteLease implements LeaseRenewal {
     }
   }
 
-  close(reason: unknown): Promise<void> {
+  close(reason: unknown, o?: { readonly isAbandoned: boolean }): Promise<void> {
     if (!this.signal.aborted) {
       this.#thread.receivers.delete(this.#number)
       this.#cancelExpiry?.()
       this.#unlisten?.()
       this.#ended.abort(reason)
       this.#listener?.ended(reason)
-      this.#closed = this.#thread.channel.notify('closeLease', this.#number)
+      this.#closed = this.#thread.channel.notify('closeLease', { id: this.#number, isAbandoned: o?.isAbandoned === true })
     }
     return this.#closed ?? Promise.resolve()
   }

@@ -223,7 +223,7 @@ export interface Cluster extends Topics, Coordination {
 export interface Client extends Cluster, Replication, OnStop, AsyncDisposable {
   /** Runs the work of `onStop`, and closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>
-  /** Gives running cron runs `timeoutMs` to finish, instead of 3 s. Running jobs and the work of `onStop` get at most that long. */
+  /** Gives running jobs, cron runs, the holders of locks and singletons, and the work of `onStop` this long instead of 30 s. */
   stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 

@@ -110,7 +110,7 @@ t.test('leave removes a manager or a worker permanently, but not the last manage
 
 // A fencing token rises with each acquisition of a lock, so that an external database can reject a former holder.
 t.test('fencing tokens increase across bootstraps of in-memory clusters, and stay small with data directories', async (t) => {
-  const fenceOf = async (peer: Peer | undefined): Promise<bigint> => (await (peer as Peer).locks.acquire('row')).fence
+  const fenceOf = async (peer: Peer | undefined): Promise<bigint> => await (peer as Peer).locks.with('row', ({ fence }) => fence)
   await using app = await deployment(t, false)
   const fences: bigint[] = []
   for (let round = 0; round < 2; round++) {

@@ -197,6 +197,18 @@ t.test("the time of a cron job's stop replaces the default of its peer's stop", 
   t.strictSame(steps, ['starts', 'finished'])
 })
 
+t.test('a stopping manager keeps its quorum for a lock holder that needs 20 s after the abort', async (t) => {
+  const { managers, workers } = await startCluster(t, { managers: 1, workers: 1 })
+  const peers = [...managers, ...workers].map(({ peer }) => peer)
+  const { locks, kv } = peers[1]!
+  const lock = await locks.acquire('invoice')
+  const stopped = Promise.all(peers.map((peer) => peer.stop()))
+  await pass(20_000)
+  await t.resolves(kv.put('invoice', 'paid'))
+  await lock.release()
+  await stopped
+})
+
 t.test('a holder that vanishes during its stop holds a manager up for seconds, and not until its lease expires', async (t) => {
   const { managers, workers } = await startCluster(t, { managers: 1, workers: 1 })
   const [manager, holder] = [managers[0]!, workers[0]!]

@@ -85,6 +85,10 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
       await write({ op: 'claim.drop', ticket }, context)
       return null
     },
+    'claims.overrun': async ({ ticket }, context) => {
+      await write({ op: 'claim.overrun', ticket }, context)
+      return null
+    },
     // Starts the cron run for the scheduled time `forMs`. Returns its fencing token, or null if this claim has not started it.
     'runs.start': async ({ ticket, forMs }, context) => {
       await write({ op: 'run.start', ticket, forMs }, context)
@@ -119,6 +123,10 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
     },
     'duties.run': async ({ name }, context) => {
       await write({ op: 'run.request', name }, context)
+      return null
+    },
+    'duties.release': async ({ name }, context) => {
+      await write({ op: 'claim.release', name }, context)
       return null
     },
     'duties.evict': async (_, context) => {

@@ -1,6 +1,6 @@
 /**
  * Reports problems (the alerts in `skein status`) for an app's duties: singletons, cron jobs and leader callbacks that throw, and
- * cron runs that were interrupted or hang. Pure.
+ * cron runs that were interrupted or hang, and work that keeps its name after an abort. Pure.
  */
 
 import type { FoundProblem, ProblemContext } from '../../../control/manager/problem-context.js'
@@ -12,7 +12,7 @@ import {
   unknownBecause,
 } from '../../../control/manager/problem-outcome.js'
 import { failedRuns } from '../../../model/apps/failed-runs.js'
-import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
+import { type DutyRecord, leaderDuty, nameKey } from '../../../model/apps/lease.js'
 import { formatRoundedDuration } from '../../../model/nodes/host-measures.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
@@ -28,9 +28,12 @@ const unclaimedMs = 35_000
 /** The grace period for a run that overlaps its next scheduled time. Within it, the run counts as merely slow. */
 const overrunMs = 60_000
 
+/** The grace period for aborted work that its holder has reported, 5 s after the abort. */
+const abortedMs = 10_000
+
 const kindLabels = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
 
-export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty } }
+export const dutyProblems = { finders: [findDuties, findOverruns], endings: { duty: endOfDuty, overrun: endOfOverrun } }
 
 function* findDuties(context: ProblemContext): Generator<FoundProblem> {
   for (const duty of context.view.leases.duties()) {
@@ -61,7 +64,7 @@ function failingDutyProblem({ view, wallMs }: ProblemContext, duty: DutyRecord):
     severity: 'warning',
     title: `${kindLabels[kind]} ${kind === 'leader' ? '' : `${qualifiedName(duty, name)} `}${times}`,
     detail: `on ${view.node(last.node)?.name ?? 'a client'}: ${last.error}`,
-    remedy: `the app's log has the stack; skein duty runs ${/^[-\w.:/]+$/.test(name) ? name : 'NAME'} lists the attempts`,
+    remedy: `the app's log has the stack; skein duty runs ${asArgument(name)} lists the attempts`,
     scope: namespaceOf(duty),
     sinceMs: failures.at(-1)?.endedMs,
   }
@@ -95,6 +98,35 @@ function hungRunProblem({ view, wallMs }: ProblemContext, duty: DutyRecord): Fou
     scope: namespaceOf(duty),
     graceMs: overrunMs,
   }
+}
+
+function* findOverruns({ view }: ProblemContext): Generator<FoundProblem> {
+  const claims = [...view.leases.claims()].filter(({ overrunMs }) => overrunMs !== undefined)
+  // The leader work of one process shares a name.
+  const overrun = new Map(claims.map((claim) => [nameKey(claim), claim]))
+  for (const claim of overrun.values()) {
+    const { name, kind, node } = claim
+    yield {
+      id: `overrun/${namespaceOf(claim)}/${name}`,
+      kind: 'duty',
+      severity: 'warning',
+      title: `${kindLabels[kind]} ${kind === 'leader' ? '' : `${qualifiedName(claim, name)} `}is held by aborted work`,
+      detail: `the work on ${view.node(node)?.name ?? 'a client'} ignores its signal, and no other process can take over until it returns`,
+      remedy: `restart that process if the work hangs; to let the next holder overlap with it, run skein duty release ${asArgument(name)}`,
+      scope: namespaceOf(claim),
+      graceMs: abortedMs,
+    }
+  }
+}
+
+function endOfOverrun(): ProblemOutcome {
+  return closedBecause('that work has returned, or has lost the name')
+}
+
+/** A remedy may be pasted into a shell. */
+function asArgument(name: string): string {
+  if (name === leaderDuty) return `'${leaderDuty}'`
+  return /^\w[-\w.:/]*$/.test(name) ? name : 'NAME'
 }
 
 /** Decides how a problem that is no longer detected has ended. */

@@ -18,6 +18,7 @@ export function addDutyCommands(program: Command, withSession: WithSession): voi
     .action(withSession(list))
   add('runs <name>', 'list recent runs of leader work, a singleton or a cron job').action(withSession(runs))
   add('run <name>', 'run a cron job now, in addition to its schedule').action(withSession(runNow))
+  add('release <name>', 'free a name from work that ignores its abort signal').action(withSession(release))
 }
 
 async function list(session: CliSession): Promise<ExitCode> {
@@ -60,6 +61,12 @@ async function runs(session: CliSession, name: string): Promise<ExitCode> {
 async function runNow(session: CliSession, name: string): Promise<ExitCode> {
   await (await session.cluster()).duties.run(name, session.call)
   session.output.value({ name }, `Requested a run of ${name}. See skein duty runs ${name}.`, name)
+  return exitCodes.done
+}
+
+async function release(session: CliSession, name: string): Promise<ExitCode> {
+  await (await session.cluster()).duties.release(name, session.call)
+  session.output.value({ name }, `Released ${name}. The aborted work may still be running.`, name)
   return exitCodes.done
 }
 

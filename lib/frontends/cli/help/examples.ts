@@ -67,6 +67,7 @@ skein down --dir .skein
 skein duty ls
 skein duty runs report
 skein duty run report
+skein duty release exporter
 skein events --since 1h --follow
 skein fence --dir /var/lib/skein
 skein image push shop:1.2

@@ -17,6 +17,7 @@ import {
   leaseMsMin,
   runErrorCharsMax,
 } from '../../../model/apps/lease.js'
+import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
@@ -72,7 +73,7 @@ export interface Lock extends AsyncDisposable {
   readonly name: string
   /** A fencing token that increases with each holder. Store it with your data, and reject writes with a smaller one. */
   readonly fence: bigint
-  /** Aborts when the lock is lost or released, before another process can get it. At `stop()`, release the lock within 5 s. */
+  /** Aborts when the lock is lost or released, before another process can get it. `stop()` aborts it too, and waits for the release. */
   readonly signal: AbortSignal
   /** Releases the lock. If the cluster is unreachable, the lock expires with its lease instead. Never rejects. Idempotent. */
   release(): Promise<void>
@@ -80,13 +81,16 @@ export interface Lock extends AsyncDisposable {
 
 /** Work that this process has offered to do. */
 export interface Registration extends Disposable, AsyncDisposable {
-  /** Withdraws the offer and aborts the work. Resolves when another process can take over. Never rejects. Idempotent. */
+  /**
+   * Withdraws the offer and aborts the work. Resolves when the work has returned, or after 30 s. No other process takes over
+   * before it has returned. Never rejects. Idempotent.
+   */
   stop(): Promise<void>
 }
 
 /** A cron job that this process has offered to run. */
 export interface CronRegistration extends Registration {
-  /** Withdraws the offer and aborts a run. Resolves when another process can take over. Never rejects. Idempotent. */
+  /** Withdraws the offer and aborts a run. Resolves when the run has returned, or after 30 s. Never rejects. Idempotent. */
   stop(): Promise<void>
   /** Starts no further run, and gives the current one `timeoutMs` to finish before it is aborted. */
   stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
@@ -212,6 +216,13 @@ export interface Duties {
    * @example await cluster.duties.run('report')
    */
   run(name: string, o?: Call): Promise<void>
+  /**
+   * Frees a name whose holder still works more than 5 s after its signal has aborted. The next holder can then overlap with that
+   * work, so prefer to restart the process.
+   * @throws ERR_SKEIN_NOT_FOUND if nobody holds the name, ERR_SKEIN_PRECONDITION if its holder has no such work
+   * @example await cluster.duties.release('exporter')
+   */
+  release(name: string, o?: Call): Promise<void>
   /**
    * Ends every lease of this namespace, with its locks, turns and ephemeral keys, so that the namespace can be removed. Revoke its
    * access keys first: a holder that can still call learns of the loss only afterwards, and offers its work again.
@@ -394,6 +405,15 @@ export const leaseMethods = {
     lane: 'claims',
     isBrief: true,
   }),
+  /** Reports that the holder has aborted its work, which still runs. */
+  'claims.overrun': defineMethod({
+    params: v.strictObject({ ticket: id }),
+    target: ['ticket'],
+    access: 'everybody',
+    keyRole: 'coordinator',
+    lane: 'claims',
+    level: levelFor('overrunClaims'),
+  }),
   /** Starts the cron run that is due at `forMs`. Returns its fencing token, or null if that run may not start. */
   'runs.start': defineMethod({
     params: v.strictObject({ ticket: id, forMs: timeMs }),
@@ -445,6 +465,14 @@ export const leaseMethods = {
     target: ['name'],
     access: 'everybody',
     keyRole: 'coordinator',
+  }),
+  'duties.release': defineMethod({
+    params: v.strictObject({ name: claimName }),
+    target: ['name'],
+    access: 'everybody',
+    keyRole: 'coordinator',
+    audit: 'changes',
+    level: levelFor('overrunClaims'),
   }),
   'duties.evict': defineMethod({
     target: [],

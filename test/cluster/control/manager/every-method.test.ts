@@ -77,7 +77,8 @@ async function populate(cluster: Cluster, name: string): Promise<readonly string
   const { id, version } = await cluster.services.create(spec)
   await cluster.services.replace(id, { ...spec, task: { ...task, env: { B: data } } }, version, { wait: true })
   await cluster.kv.put(name, data)
-  await cluster.locks.acquire(name)
+  const lock = await cluster.locks.acquire(name)
+  lock.signal.addEventListener('abort', lock.release)
   await createQueue(cluster, name).add(data, { id: name })
   await createQueue(cluster, name).schedule(name, data, { everyMs: 86_400_000 })
   return [...made.map((each) => each.id), id, `${id}.1.1`]

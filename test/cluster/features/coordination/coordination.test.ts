@@ -57,9 +57,10 @@ await t.test('a lock passes between a leader, a follower, a client and a worker 
   t.same((await a.locks.list()).items, [])
 })
 
-await t.test('a client that stops releases its locks', async (t) => {
+await t.test('a client that stops aborts its locks, and passes them on at their release', async (t) => {
   const other = await connect(await a.invite('worker'))
   const lock = await other.locks.acquire('left', { leaseMs: 3_600_000 })
+  lock.signal.addEventListener('abort', lock.release)
   await other.stop()
   t.match(lock.signal.reason, { code: 'ERR_SKEIN_STOPPED' })
   await (await a.locks.acquire('left')).release()

@@ -51,7 +51,7 @@ t.test('a stop waits for the work to settle before another peer begins', async (
   b.app.singleton('x', () => begins++)
   await cluster.run(500)
   void a.coordinator.stop()
-  await cluster.run(3_000)
+  await cluster.run(29_000)
   t.equal(begins, 0)
   cleanup.resolve()
   await cluster.run(50)
@@ -73,6 +73,40 @@ t.test('work that ignores its signal is reported, and its process gets no new tu
   stuck.resolve()
   await cluster.run(100)
   t.equal(begins, 2)
+})
+
+t.test('balancing waits for work that ignores its signal, and only such a holder can be released', async (t) => {
+  const cluster = await SimCluster.open()
+  const [a, b, done] = [cluster.start('a'), cluster.start('b'), deferred()]
+  const moved: string[] = []
+  for (const name of 'wxyz') a.app.singleton(name, () => done.promise)
+  await cluster.run(500)
+  for (const name of 'wxyz') b.app.singleton(name, () => moved.push(name))
+  await cluster.run(12_000)
+  t.same(moved, [])
+  await t.rejects(cluster.settle(b.app.duties.release('z')), { code: 'ERR_SKEIN_PRECONDITION' })
+  await t.rejects(cluster.settle(b.app.duties.release('other')), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await cluster.settle(b.app.duties.release('w'))
+  await cluster.run(100)
+  t.same(moved, ['w'])
+  done.resolve()
+  await cluster.run(100)
+  t.same(moved, ['w', 'x'])
+})
+
+t.test('a withdrawn singleton keeps its name after its stop has stopped waiting', async (t) => {
+  const cluster = await SimCluster.open()
+  const [a, b, done] = [cluster.start('a'), cluster.start('b'), deferred()]
+  let begins = 0
+  const registration = a.app.singleton('x', () => done.promise)
+  b.app.singleton('x', () => begins++)
+  await cluster.run(500)
+  await cluster.settle(registration.stop())
+  await cluster.run(11_000)
+  t.equal(begins, 0)
+  done.resolve()
+  await cluster.run(100)
+  t.equal(begins, 1)
 })
 
 t.test('all leader callbacks of one process run together, and block those of the next leader', async (t) => {

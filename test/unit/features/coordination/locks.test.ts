@@ -171,13 +171,16 @@ t.test('a stop aborts the signal of a held lock, and the next holder waits for t
   t.same(a.warnings, [])
 })
 
-t.test('a lock that is never released delays a stop by 5 s, with a warning', async (t) => {
-  const { a, takeoverMs } = await withHeldLock()
-  void a.coordinator.stop()
-  const tookMs = await takeoverMs()
-  t.ok(tookMs >= 5_000 && tookMs < 5_200, String(tookMs))
-  t.match(a.warnings, [/^lock x: not released 5000 ms after/])
-})
+for (const timeoutMs of [undefined, 8_000])
+  t.test(`a lock that is never released delays a stop until its timeout (${timeoutMs}), and then expires`, async (t) => {
+    const { cluster, a, takeoverMs } = await withHeldLock()
+    const beganMs = cluster.nowMs
+    a.coordinator.finishWork(timeoutMs)
+    await cluster.settle(a.coordinator.stop())
+    t.equal(Math.round((cluster.nowMs - beganMs) / 1_000) * 1_000, timeoutMs ?? 30_000)
+    t.match(a.warnings, [/^lock x: still held when the stop timed out/])
+    t.ok((await takeoverMs()) > 5_000)
+  })
 
 t.test('work that a stop has aborted may still take a lock to finish', async (t) => {
   const cluster = await SimCluster.open()

@@ -255,6 +255,7 @@ t.test('work that returns without having seen the abort of a stop is a success',
   b.app.cron('locking', '0 0 29 2 *', () => b.app.locks.with('lock', ({ signal }) => pause(b.clock, 1e6, signal)))
   await cluster.settle(Promise.all([queue.add(1, { id: 'one' }), a.app.duties.run('unaware'), b.app.duties.run('locking')]))
   await cluster.run(200)
+  for (const { coordinator } of [a, b]) coordinator.finishWork(3_000)
   await cluster.settle(Promise.all([a.coordinator.stop(), b.coordinator.stop()]))
   const { items } = await cluster.settle(cluster.start('c').app.duties.list())
   t.equal((await jobOf('one')).state, 'completed')

@@ -206,7 +206,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
     },
     locks: { acquire: needsPeers, tryAcquire: needsPeers, with: needsPeers, list: needsPeers },
-    duties: { list: needsPeers, run: needsPeers, evict: needsPeers },
+    duties: { list: needsPeers, run: needsPeers, release: needsPeers, evict: needsPeers },
     singleton: needsPeers,
     cron: needsPeers,
   }

@@ -44,7 +44,7 @@ t.test('subscribers get a gap after the leader has failed', async (t) => {
   t.strictSame(seen, { messages: ['gap'], events: ['gap'] })
 })
 
-t.test('a longer timeoutMs lets a running cron job finish during a stop', async (t) => {
+t.test('a running cron job finishes during a stop, unless timeoutMs is too short', async (t) => {
   const manager = await startPeer(t, {})
   const join = await manager.invite('worker')
   for (const kind of ['peer', 'client']) {
@@ -60,7 +60,7 @@ t.test('a longer timeoutMs lets a running cron job finish during a stop', async 
       await eventually('it is requested', () => manager.duties.run(name).then(() => true))
       await eventually('it runs', async () => steps.length > 0)
       await app.stop({ timeoutMs })
-      t.strictSame(steps, ['started', timeoutMs === 20_000 ? 'finished' : 'aborted'], name)
+      t.strictSame(steps, ['started', timeoutMs === 4_000 ? 'aborted' : 'finished'], name)
     }
   }
 })

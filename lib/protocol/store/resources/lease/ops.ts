@@ -17,7 +17,7 @@ import {
   nameKey,
   ticketKey,
 } from '../../../../model/apps/lease.js'
-import { supports } from '../../../../model/capabilities.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
@@ -133,11 +133,41 @@ export const leaseOps = {
   /** Dropping a missing claim succeeds. */
   'claim.drop': operationInNamespace({ fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
     const claim = draft.tables.leases.claim(ticketKey(op))
-    if (claim === undefined) return
-    draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
-    recordRelease(draft, claim, claim.kind === 'schedule' ? 'interrupted' : 'stopped', wallMs)
-    grantNext(draft, nameKey(claim), wallMs)
+    if (claim !== undefined) dropClaim(draft, claim, claim.kind === 'schedule' ? 'interrupted' : 'stopped', wallMs)
   }),
+  /** Records that the holder has aborted its work, and keeps the claim because the work still runs. */
+  'claim.overrun': operationInNamespace(
+    { level: levelFor('overrunClaims'), fields: { wallMs: number, ticket: string } },
+    (draft, { wallMs, ...op }) => {
+      const claim = draft.tables.leases.claim(ticketKey(op))
+      if (claim?.fence !== undefined)
+        draft.write({ kind: 'claim', key: ticketKey(claim), record: { overrunMs: wallMs, ...claim } })
+    },
+  ),
+  /** Takes a name from overrun work. Any other holder still trusts its signal, so it keeps the name. */
+  'claim.release': operationInNamespace(
+    { level: levelFor('overrunClaims'), fields: { wallMs: number, name: string } },
+    (draft, { wallMs, ...op }) => {
+      const claims = [...draft.tables.leases.queue(nameKey(op))]
+      if (claims.length === 0)
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no process holds ${op.name}; see skein duty ls`, {
+          kind: 'duty',
+          ref: op.name,
+        })
+      const overrun = claims.filter(({ overrunMs }) => overrunMs !== undefined)
+      if (overrun.length === 0) {
+        const message = `${op.name}: its holder has no work that ignores an abort; to free the name, stop the process that skein duty ls shows`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'held', reason: 'held' })
+      }
+      for (const claim of overrun) dropClaim(draft, claim, 'lost', wallMs)
+    },
+  ),
+}
+
+function dropClaim(draft: StoreDraft, claim: LeaseClaim, how: Parameters<typeof recordRelease>[2], wallMs: number): void {
+  draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
+  recordRelease(draft, claim, how, wallMs)
+  grantNext(draft, nameKey(claim), wallMs)
 }
 
 /** The lease of another namespace counts as ended. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID */

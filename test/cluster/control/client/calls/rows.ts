@@ -270,6 +270,7 @@ const apps: Record<string, Row> = {
   cron: { input: ({ name }) => [`${name}-cron`, '0 0 1 1 *', noop, { timezone: 'UTC' }] },
   'duties.list': read(o),
   'duties.run': missing(o),
+  'duties.release': missing(o),
   'duties.evict': rejected(call(o)),
   replicate: { ...call('list', { codec }, o), use: Object.keys },
   'machines.list': read(o),

@@ -308,6 +308,18 @@ const apps: readonly Row[] = [
     cause: async (scene) =>
       void scene.app.cron('report', '*/10 * * * * *', () => (scene.isBroken ? Promise.reject(new Error('broken')) : 0)),
   },
+  {
+    topic: 'overrun',
+    name: 'a singleton that ignores its signal',
+    remedy: /restart that process if the work hangs/,
+    async cause(scene) {
+      const registration = scene.app.singleton('exporter', () => {
+        void registration.stop()
+        return new Promise<void>((resolve) => scene.t.teardown(resolve))
+      })
+    },
+    cures: ['duty release'],
+  },
 ]
 
 const targetOf = ({ t }: Scene) => ({ url: pathToFileURL(freshDir(t)).href, passphrase })
