@@ -8,6 +8,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { withoutUndefined } from '../../base/required-defined.js'
 import { warnerOf } from '../../model/call-warnings.js'
+import { rejectBareNumber, rejectTruthy } from '../../model/option-mistakes.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import { listenerOf } from '../../model/options.js'
 import { plainData } from '../../model/validate.js'
@@ -40,8 +41,7 @@ export interface ClientDeps extends ClientCalls {
 
 export function callsOver(connection: ControlCaller, clock: Clock, warnings: OptionWarnings) {
   const caller = withReasons(connection)
-  const checkWait = (name: string, o: WaitingCall | undefined): void =>
-    warnings.flag(name, 'wait', o?.wait, 'the call does not wait', o)
+  const checkWait = (name: string, o: WaitingCall | undefined): void => rejectTruthy(name, 'wait', o?.wait)
   // Parameters are validated before they are sent, so that an error names the public call. The function is async so that invalid
   // input rejects instead of throwing.
   const call = async <M extends UnaryMethod>(
@@ -102,8 +102,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     o: ServiceLogOptions | undefined,
     extra: readonly unknown[],
   ) => {
-    // Warns if the app passed a plain number in place of `{ tail }`.
-    warnings.bareNumber(name, o, 'tail', extra)
+    rejectBareNumber(name, o, 'tail', extra)
     rejectUnknownOptions(
       name,
       o,

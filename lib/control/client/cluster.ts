@@ -3,6 +3,7 @@
  * such as `kv` and `stacks`, are added separately.
  */
 import { copyInput } from '../../base/copy.js'
+import { rejectBareNumber } from '../../model/option-mistakes.js'
 import { rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { readParams } from '../../protocol/contract/read-params.js'
@@ -43,8 +44,7 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClien
     ...payloadsOver(deps),
     ...historiesOver(caller, clock),
     watch(o: WatchOptions = {}) {
-      // Warns if the app passed a plain number in place of `{ since }`.
-      warnings.bareNumber('watch', o, 'since')
+      rejectBareNumber('watch', o, 'since')
       rejectUnknownOptions('watch', o, ['kinds', 'since', 'signal'], sharedOptions)
       const { kinds, since, signal } = o
       return caller.stream(
@@ -54,7 +54,7 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClien
       )
     },
     follow(goals, o) {
-      warnings.bareNumber('follow', o, 'deadlineMs')
+      rejectBareNumber('follow', o, 'deadlineMs')
       checkFollowOptions('follow', o)
       for (const goal of goals)
         rejectUnknownOptions('follow', goal, [

@@ -1,4 +1,6 @@
 /** The client's `cluster.namespaces` API. A namespace is one team's part of a cluster, with its own quotas and permissions. */
+
+import { rejectUndefinedCondition } from '../../model/option-mistakes.js'
 import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, MethodParams } from '../../protocol/contract/control.js'
@@ -23,7 +25,7 @@ export function namespacesOver(calls: ClientCalls): Namespaces {
     list: async (filter = {}, o) => await call('namespaces.list', ...byFilter('namespaces.list', filter, o)),
     async update(name, change, o) {
       rejectUnknownOptions('namespaces.update', change, ['version', ...settingKeys])
-      calls.warnings.undefinedCondition('namespaces.update', change, 'version', 'pass the version that you have read')
+      rejectUndefinedCondition('namespaces.update', change, 'version', 'pass the version that you have read')
       const { labels = {}, version, ...settings } = change
       return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },

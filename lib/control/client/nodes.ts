@@ -1,5 +1,6 @@
 /** The client's `cluster.nodes` API, which inspects, labels, drains, promotes and removes nodes through RPCs to a manager. */
 
+import { rejectBareNumber } from '../../model/option-mistakes.js'
 import { listenerOf } from '../../model/options.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { DrainCall, Node, Nodes } from '../../protocol/contract/nodes.js'
@@ -15,7 +16,7 @@ export type Evacuate = (
 ) => Promise<void>
 
 export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
-  const { caller, warnings, checkWait, call, done } = calls
+  const { caller, checkWait, call, done } = calls
   return {
     get: (ref, o) => call('nodes.get', { ref }, o),
     list: (o) => call('nodes.list', {}, o),
@@ -27,7 +28,7 @@ export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
         { name: 'nodes.checkHosts', own: ['node'] },
       ),
     async drain(ref, o, ...extra) {
-      warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
+      rejectBareNumber('nodes.drain', o, 'timeoutMs', extra)
       checkWait('nodes.drain', o)
       if (o?.moveVolumes === true)
         await evacuate(calls, ref, { ...signalOf(o), ...listenerOf(o), ...(o.onProgress && { onProgress: o.onProgress }) })

@@ -6,6 +6,7 @@
 import { isSkeinError } from '../../base/errors.js'
 import { passWarnings } from '../../model/call-warnings.js'
 import { unsentPathOf } from '../../model/data/files.js'
+import { rejectBareNumber, rejectUndefinedCondition } from '../../model/option-mistakes.js'
 import { listenerOf } from '../../model/options.js'
 import { nameOfRef, refOf } from '../../model/service-ref.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
@@ -134,13 +135,13 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
       ),
     scale: (ref, replicas, o) =>
       writeAndWait(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waitingCallOptions), 'scale'),
-    restart(ref, o) {
-      calls.warnings.undefinedCondition('services.restart', o, 'ifVersion', 'pass the version that you have read')
+    async restart(ref, o) {
+      rejectUndefinedCondition('services.restart', o, 'ifVersion', 'pass the version that you have read')
       const params = () => ({ ref: refOf(ref), ...(o?.ifVersion !== undefined && { ifVersion: o.ifVersion }) })
-      return writeAndWait(o, () => call('services.restart', params(), o, { own: ['wait', 'ifVersion'] }), 'restart')
+      return await writeAndWait(o, () => call('services.restart', params(), o, { own: ['wait', 'ifVersion'] }), 'restart')
     },
     async hold(ref, o) {
-      warnings.bareNumber('services.hold', o, 'forMs')
+      rejectBareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref: refOf(ref), forMs: o?.forMs ?? holdMsMax }, o, {
         own: ['forMs'],
         name: 'services.hold',
@@ -161,7 +162,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
       }),
     rollback: (ref, o) =>
       writeAndWait(o, async () => {
-        warnings.bareNumber('services.rollback', o, 'to')
+        rejectBareNumber('services.rollback', o, 'to')
         const params = {
           ref: refOf(ref),
           ...(o?.to !== undefined && { to: o.to }),
@@ -223,7 +224,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}, ...extra) {
-      warnings.bareNumber('services.converge', o, 'deadlineMs', extra)
+      rejectBareNumber('services.converge', o, 'deadlineMs', extra)
       checkFollowOptions('services.converge', o)
       const steps = progressOf(calls.follow([{ type: 'converged', service: refOf(ref) }], o))
       const warning = 'await services.converge() does not wait; iterate it with `for await`, or use services.wait()'

@@ -15,6 +15,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import { rejectGenerator } from '../../base/user-code.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { leaderDuty } from '../../model/apps/lease.js'
+import { rejectBareNumber } from '../../model/option-mistakes.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import type {
   Coordination,
@@ -107,15 +108,15 @@ export class Coordinator {
   readonly api: Coordination = {
     locks: {
       acquire: async (name, o, ...extra) => {
-        this.#warnings.bareNumber('locks.acquire', o, 'waitMs', extra)
+        rejectBareNumber('locks.acquire', o, 'waitMs', extra)
         return await this.#acquire(name, o)
       },
       tryAcquire: async (name, o, ...extra) => {
-        this.#warnings.bareNumber('locks.tryAcquire', o, 'waitMs', extra)
+        rejectBareNumber('locks.tryAcquire', o, 'waitMs', extra)
         return await unlessHeld(this.#acquire(name, { ...o, waitMs: o?.waitMs ?? 0 }))
       },
       with: async (name, work, o) => {
-        this.#warnings.bareNumber('locks.with', o, 'waitMs')
+        rejectBareNumber('locks.with', o, 'waitMs')
         if (typeof work !== 'function') throw unexpectedOptionError(labelOf('lock', name), 'work', 'expected a function', work)
         rejectGenerator('locks.with: work', work)
         const lock = await this.#acquire(name, o)
@@ -144,7 +145,7 @@ export class Coordinator {
     },
     singleton: (name, work, o) => {
       const label = labelOf('singleton', name)
-      this.#warnings.bareNumber('singleton', o, 'leaseMs')
+      rejectBareNumber('singleton', o, 'leaseMs')
       rejectUnknownOptions(label, o, ['leaseMs'])
       return this.#register(work, {
         label,
@@ -155,7 +156,7 @@ export class Coordinator {
     },
     cron: (name, expression, work, o) => {
       const [label, { clock }] = [labelOf('schedule', name), this.#deps]
-      this.#warnings.bareNumber('cron', o, 'leaseMs')
+      rejectBareNumber('cron', o, 'leaseMs')
       rejectUnknownOptions(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
       const timetable = timetableOf(label, expression, o, clock.wallMs())
       const hold = holdForSchedule({ timetable, timeoutMs: timeLimitOf(label, o), offeredMs: clock.now() }, work)
@@ -165,7 +166,7 @@ export class Coordinator {
 
   readonly onLeader = (work: (turn: Turn) => unknown, o?: LeaseOptions): Registration => {
     const label = 'onLeader'
-    this.#warnings.bareNumber(label, o, 'leaseMs')
+    rejectBareNumber(label, o, 'leaseMs')
     rejectUnknownOptions(label, o, ['leaseMs'])
     const terms = termsOf(label, o, leaderTerms)
     return this.#register(work, { label, wanted: { name: leaderDuty, kind: 'leader' }, terms, hold: holdForWork(work) })

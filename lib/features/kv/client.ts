@@ -17,7 +17,7 @@ import { sumBy } from '../../base/values/sum.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { roundUpMs, transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
 import { numberedIds } from '../../model/apps/put-run.js'
-import type { OptionWarnings } from '../../model/option-warnings.js'
+import { rejectBareNumber, rejectUndefinedCondition } from '../../model/option-mistakes.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
 import { ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
@@ -41,14 +41,13 @@ type WireWrite = MethodParams<'kv.transaction'>['writes'][number]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
-export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientDeps & WithCoordinator): Pick<Cluster, 'kv'> {
-  return { kv: kvOver(caller, clock, warnings, (head) => coordinator.processLease(head), logger) }
+export function kvClient({ caller, clock, coordinator, logger }: ClientDeps & WithCoordinator): Pick<Cluster, 'kv'> {
+  return { kv: kvOver(caller, clock, (head) => coordinator.processLease(head), logger) }
 }
 
 export function kvOver(
   caller: ControlCaller,
   clock: Clock,
-  warnings: OptionWarnings,
   processLease: ProcessLease | undefined,
   logger: Pick<Logger, 'warn'> = silentLogger,
 ): KV & { readonly [clockKey]: Clock } {
@@ -95,9 +94,8 @@ export function kvOver(
   }
   const put = async (name: string, ...[key, value, o]: Parameters<KV['put']>): Promise<Version> => {
     const head = headOf(name, o, putOptions, nextPutId)
-    // Warns if the caller passed a number in place of the options object.
-    warnings.bareNumber(name, o, 'ttlMs')
-    warnings.undefinedCondition(name, o, 'ifVersion', "for a key that may be missing, write entry?.version ?? 'absent'")
+    rejectBareNumber(name, o, 'ttlMs')
+    rejectUndefinedCondition(name, o, 'ifVersion', "for a key that may be missing, write entry?.version ?? 'absent'")
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: copyBytes(value), ...conditionOf(o) }, name)
     if (ttlMs === undefined && ephemeral === false)
@@ -121,9 +119,7 @@ export function kvOver(
     },
     put: (key, value, o) => put('kv.put', key, value, o),
     async putJson(key, value, o) {
-      const text = jsonOf(value)
-      if (text.includes('{}')) warnings.emptiedCollection('kv.putJson', value, o)
-      return await put('kv.putJson', key, text, o)
+      return await put('kv.putJson', key, jsonOf(value), o)
     },
     async touch(key, o) {
       const head = headOf('kv.touch', o, ['ttlMs'])
@@ -132,16 +128,18 @@ export function kvOver(
       return await write('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head)
     },
     async delete(key, o, ...extra) {
-      warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
-      warnings.undefinedCondition('kv.delete', o, 'ifVersion', "skip the delete if the key was 'absent' when you read it")
+      rejectBareNumber('kv.delete', o, 'ifVersion', extra)
+      rejectUndefinedCondition('kv.delete', o, 'ifVersion', "skip the delete if the key was 'absent' when you read it")
       await write('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
     },
     list(prefix, o, ...extra) {
-      warnings.bareNumber('kv.list', o, 'limit', extra)
-      return keyList(prefix, copyInput(o), (params, head) => call('kv.list', params, head))
+      return keyList(prefix, copyInput(o), async (params, head) => {
+        rejectBareNumber('kv.list', o, 'limit', extra)
+        return await call('kv.list', params, head)
+      })
     },
     watch(prefix, o) {
-      warnings.bareNumber('kv.watch', o, 'since')
+      rejectBareNumber('kv.watch', o, 'since')
       rejectUnknownOptions('kv.watch', o, ['since', 'signal'], sharedOptions)
       if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
       const params = readParams('watch', { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) }, 'kv.watch')
@@ -150,7 +148,7 @@ export function kvOver(
     onLost: (listener) => ephemeralKeys.onLost(listener),
     transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
     async increment(key, by = 1, o = undefined) {
-      warnings.bareNumber('kv.increment', o, 'ttlMs')
+      rejectBareNumber('kv.increment', o, 'ttlMs')
       return await write(
         'kv.increment',
         { key, by, ...(o?.ttlMs !== undefined && { ttlMs: roundUpMs(o.ttlMs) }) },

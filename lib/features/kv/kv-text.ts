@@ -1,5 +1,6 @@
 /** Converts the byte values of the key-value store to and from text and JSON. */
 
+import { types } from 'node:util'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 
@@ -25,5 +26,12 @@ export function jsonOf(value: unknown): string {
     throw invalidOption('value', `kv.putJson: value: ${messageOf(error)}`, undefined)
   }
   if (text === undefined) throw invalidOption('value', `kv.putJson: value: ${typeof value} has no JSON form`, undefined)
+  if (text.includes('{}')) JSON.stringify(value, rejectCollection)
   return text
+}
+
+function rejectCollection(_key: string, value: unknown): unknown {
+  if (!(types.isMap(value) || types.isSet(value)) || value.size === 0) return value
+  const message = 'kv.putJson: value: JSON would store a Map or Set as {}; convert it with Object.fromEntries(map) or [...set]'
+  throw invalidOption('value', message, undefined)
 }

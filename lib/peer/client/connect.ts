@@ -8,7 +8,7 @@ import { rejectHeldCluster } from '../../control/client/connection/held-cluster.
 import { LeaderShortcut } from '../../control/client/connection/leader-shortcut.js'
 import { LinkCaller } from '../../control/client/connection/link-caller.js'
 import { ManagerSelector } from '../../control/client/connection/manager-selector.js'
-import { OptionWarnings } from '../../model/option-warnings.js'
+import { rejectTruthy } from '../../model/option-mistakes.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from './app-side.js'
@@ -65,9 +65,8 @@ export function checkConnect(url: string, o: ClientOptions): Logger {
     throw invalidOption('logger', `connect: logger: ${invalidLoggerMessage}`, undefined)
   if (o.reread !== undefined && typeof o.reread !== 'function')
     throw invalidOption('reread', 'connect: reread: expected a function that resolves with a URL', undefined)
-  const logger = o.logger === undefined ? stderrLogger() : safeLogger(o.logger)
-  new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
-  return logger
+  rejectTruthy('connect', 'discover', o.discover)
+  return o.logger === undefined ? stderrLogger() : safeLogger(o.logger)
 }
 
 /**

@@ -53,20 +53,16 @@ t.test('aborting one call does not affect other calls', { timeout: 120_000 }, as
   await rejected
 })
 
-t.test('an unknown event and an ignored option are reported to the logger of the peer or client', async (t) => {
+t.test("an unknown event is reported to the peer's logger, and a mistyped option is rejected", async (t) => {
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
   const peer = await startPeer(t, { logger })
   const url = await peer.invite('worker')
-  const client = await connect(url, { logger, discover: 'yes' as never })
-  t.teardown(() => client.stop())
-  t.ok(warnings.some((message) => message.startsWith("connect: discover: expected true or false, got 'yes'")))
+  await t.rejects(connect(url, { discover: 'yes' as never }), { message: "connect: discover: expected true or false, got 'yes'" })
   const listener = (): void => undefined
   warnings.length = 0
   for (const event of ['leader', 'role', 'member', 'stall', 'error', 'newListener', 'removeListener', Symbol('own'), 'leadr'])
     peer.on(event as 'leader', listener).off(event as 'leader', listener)
   const message = "a peer never emits 'leadr'; did you mean 'leader'? known events: leader, role, member, stall"
   t.same(warnings.splice(0), [`peer.on: ${message}`, `peer.off: ${message}`])
-  for (const { kv } of [peer, client]) await kv.put('k', 'v', 5_000 as never)
-  t.match(warnings, [/^kv.put: .*ttlMs/, /^kv.put: .*ttlMs/])
 })

@@ -76,15 +76,6 @@ t.test('an add under the id of a dead or cancelled job warns once, and a duplica
   t.match(lines, [/job a .*cancelled job.*replace: true/, /job b .*dead job.*replace: true/])
 })
 
-t.test('putJson warns once of a Map or Set with entries', async (t) => {
-  const { peer, lines } = await startRecordingWarnings(t)
-  await peer.kv.putJson('a', { empty: {}, none: new Map(), text: '{}' })
-  t.same(lines, [])
-  await peer.kv.putJson('a', { tags: new Set([1]) })
-  await peer.kv.putJson('a', new Map([[1, 2]]))
-  t.match([lines.length, lines[0]], [1, /Map or Set.*Object\.fromEntries/])
-})
-
 t.test('a revocation names the keys that survive it, and a rotation names ca rotate', async (t) => {
   const { peer, lines } = await startRecordingWarnings(t, { listen: '127.0.0.1:0' })
   const createWith = async (key: string, name: string, role: 'admin' | 'viewer') => {

@@ -1,6 +1,7 @@
 /** Checks the options of a plan, a deploy and a rollback. */
 
 import { rejectNonBooleans, type Workflow } from '../../../control/client/workflow.js'
+import { rejectUndefinedCondition } from '../../../model/option-mistakes.js'
 import { messageLengthMax } from '../../../model/stacks/release.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { DeployOptions, PlanOptions } from '../../../protocol/contract/stacks.js'
@@ -59,7 +60,7 @@ export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined)
   const { wait = true, ifVersion, confirm, acceptsAny = false, allowEmpty = false, message } = o ?? {}
   const planned = checkPlanOptions(flow, o)
   rejectNonBooleans(flow.name, { wait, acceptsAny, allowEmpty })
-  flow.calls.warnings.undefinedCondition(flow.name, o, 'ifVersion', 'pass the version of a plan')
+  rejectUndefinedCondition(flow.name, o, 'ifVersion', 'pass the version of a plan')
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')

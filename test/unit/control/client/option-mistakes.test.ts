@@ -1,4 +1,4 @@
-/** Tests the client's warnings and errors for mistaken options, such as a number in place of the options object. */
+/** Tests the client's errors for mistaken options, such as a number in place of the options object. */
 import t from 'tap'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { transactionBytesMax } from '../../../../lib/model/apps/kv.js'
@@ -8,9 +8,9 @@ import { clusterOver } from '../../../support/cluster-over.js'
 const code = 'ERR_SKEIN_INVALID_OPTION'
 const spec = { name: 'web', task: { command: ['run'] } }
 
-/** A client over a fake manager. It records the RPC methods that it sends and the warnings that it logs. */
+/** A client over a fake manager. It records the RPC methods that it sends. */
 function open() {
-  const [sent, warnings]: [string[], string[]] = [[], []]
+  const sent: string[] = []
   const caller = {
     async call(method: string) {
       sent.push(method)
@@ -18,12 +18,12 @@ function open() {
     },
     stream: (method: string) => void sent.push(method),
   } as unknown as ControlCaller
-  const cluster = clusterOver(caller, new ManualClock(), { warn: (_, message) => void warnings.push(message) })
-  return { ...cluster, sent, warnings }
+  const cluster = clusterOver(caller, new ManualClock())
+  return { ...cluster, sent }
 }
 
-t.test('a call proceeds with a number as its options, and warns once', async (t) => {
-  const { kv, nodes, services, tasks, watch, follow, sent, warnings } = open()
+t.test('a call with a number as its options is rejected, and sends nothing', async (t) => {
+  const { kv, nodes, services, tasks, watch, follow, sent } = open()
   const number = 5 as never
   const calls = [
     ['kv.put', 'ttlMs', () => kv.put('k', 'v', number)],
@@ -40,23 +40,35 @@ t.test('a call proceeds with a number as its options, and warns once', async (t)
     ['follow', 'deadlineMs', () => follow([], number)],
   ] as const
   for (const [name, option, call] of calls) {
-    await call()
-    await call()
-    const message = `${name}: expected its options as an object, got 5; did you mean { ${option}: 5 }? The number is ignored.`
-    t.same(warnings.splice(0), [message])
+    const message = `${name}: expected its options as an object, got 5; did you mean { ${option}: 5 }?`
+    await t.rejects(async () => await call(), { code, message })
   }
-  t.same(sent.slice(0, 4), ['kv.put', 'kv.put', 'kv.delete', 'kv.delete'])
+  t.same(sent, [])
 })
 
-t.test('the index that Array.map passes as a second argument causes no warning', async (t) => {
-  const { kv, nodes, services, warnings } = open()
+t.test('an undefined condition, and a Map or Set as JSON, are rejected and send nothing', async (t) => {
+  const { kv, services, namespaces, sent } = open()
+  const [o, rejection] = [{ ifVersion: undefined }, { code, detail: { option: 'ifVersion' } }]
+  await t.rejects(kv.put('k', 'v', o), rejection)
+  await t.rejects(kv.putJson('k', 1, o), rejection)
+  await t.rejects(kv.delete('k', o), rejection)
+  await t.rejects(services.restart('web', o), rejection)
+  await t.rejects(namespaces.update('team', { version: undefined }), { code, detail: { option: 'version' } })
+  for (const items of [new Map([[1, 2]]), new Set([1])])
+    await t.rejects(kv.putJson('k', { items }), { code, message: /Map or Set/ })
+  t.same(sent, [])
+  await kv.putJson('k', [{}, new Map()])
+  t.same(sent, ['kv.put'])
+})
+
+t.test('the index that Array.map passes as a second argument is accepted', async (t) => {
+  const { kv, nodes, services } = open()
   for (const call of [kv.delete, nodes.drain, services.logs, services.get])
-    await Promise.all(['a', 'b'].map(call as (name: string) => Promise<unknown>))
-  t.same(warnings, [])
+    await t.resolves(Promise.all(['a', 'b'].map(call as (name: string) => Promise<unknown>)))
 })
 
-t.test('a truthy wait that is not true causes a warning in every call that can wait', async (t) => {
-  const { services, nodes, warnings } = open()
+t.test('a truthy wait that is not true is rejected by every call that can wait', async (t) => {
+  const { services, nodes, sent } = open()
   const calls: Record<string, (o: object) => Promise<unknown>> = {
     'services.create': (o) => services.create(spec, o),
     'services.ensure': (o) => services.ensure(spec, o),
@@ -70,8 +82,10 @@ t.test('a truthy wait that is not true causes a warning in every call that can w
     'nodes.drain': (o) => nodes.drain('w1', o),
   }
   for (const [name, call] of Object.entries(calls)) {
-    for (const wait of [false, undefined, null, 0, 'yes', 1]) await call({ wait })
-    t.same(warnings.splice(0), [`${name}: wait: expected true or false, got 'yes'; the call does not wait`])
+    for (const wait of [false, undefined, null, 0]) await call({ wait })
+    sent.length = 0
+    await t.rejects(call({ wait: 'yes' }), { code, message: `${name}: wait: expected true or false, got 'yes'` })
+    t.same(sent, [])
   }
 })
 

@@ -6,14 +6,12 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { silentLogger } from '../../../../lib/base/logger.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { PutBatcher } from '../../../../lib/control/client/connection/put-batcher.js'
 import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { kvOver } from '../../../../lib/features/kv/client.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
-import { OptionWarnings } from '../../../../lib/model/option-warnings.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../../lib/protocol/contract/read-params.js'
@@ -39,7 +37,7 @@ async function setUp(faults: Record<string, Error> = {}) {
     sent.push(method)
     return await handlers[method](readParams(method, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
-  const kv = kvOver(new PutBatcher({ call } as unknown as ControlCaller), clock, new OptionWarnings(silentLogger), undefined)
+  const kv = kvOver(new PutBatcher({ call } as unknown as ControlCaller), clock, undefined)
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
   return { kv, putAll, sent, store }
 }

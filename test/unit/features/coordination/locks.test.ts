@@ -148,15 +148,13 @@ t.test('bad input is refused with the name and the remedy', async (t) => {
   for (const [name, o, message] of cases) await t.rejects(cluster.settle(b.app.locks.acquire(name, o)), { message })
 })
 
-t.test('a number in place of the options causes a warning that names the likely option', async (t) => {
-  const cluster = await SimCluster.open()
-  const { app, warnings } = cluster.start('a')
+t.test('a number in place of the options is rejected, and the error names the likely option', async (t) => {
+  const { app } = (await SimCluster.open()).start('a')
   const [number, work] = [5_000 as never, () => undefined]
-  await cluster.settle(app.locks.acquire('w', number))
-  app.singleton('x', work, number)
-  app.cron('y', '@daily', work, number)
-  app.onLeader(work, number)
-  t.match(warnings, [/^locks.acquire: .*{ waitMs: 5000 }/, /^singleton: .*{ leaseMs: 5000 }/, /^cron: /, /^onLeader: /])
+  await t.rejects(app.locks.acquire('w', number), { message: /^locks.acquire: .*{ waitMs: 5000 }/ })
+  t.throws(() => app.singleton('x', work, number), { message: /^singleton: .*{ leaseMs: 5000 }/ })
+  t.throws(() => app.cron('y', '@daily', work, number), { message: /^cron: / })
+  t.throws(() => app.onLeader(work, number), { message: /^onLeader: / })
 })
 
 t.test('a stop aborts the signal of a held lock, and the next holder waits for the release', async (t) => {

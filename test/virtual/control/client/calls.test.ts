@@ -166,12 +166,18 @@ t.test('every wait takes deadlineMs', async (t) => {
   t.match(warned, [/^task-start: .* cannot start: no suitable node/])
 })
 
+const withIgnoredReplicas = {
+  ...specOf('api'),
+  mode: { replicas: 1 },
+  autoscale: { min: 1, max: 2, queue: { name: 'mail', target: 1 } },
+}
+
 t.test('each form of warning reaches onWarning once, with its code', async (t) => {
   const { peer, logged, warned, onWarning } = await start(t)
   const [o, queue] = [{ onWarning }, createQueue(peer, 'mail')]
   await peer.access.create({ name: 'ci', role: 'deployer' }, o)
   await peer.tokens.rotate('manager', o)
-  await peer.kv.putJson('key', new Set([1]), o)
+  await peer.services.create(withIgnoredReplicas, o)
   for (const release of ['1', '2', '1']) await peer.services.ensure({ ...specOf('web'), labels: { release } }, o)
   await queue.cancel((await queue.add(1, { id: 'one' })).id)
   await queue.add(1, { id: 'one', ...o })
@@ -234,7 +240,7 @@ t.test('onWarning may be a method of a class', async (t) => {
   const optionsWith = <T extends object>(more: T) => Object.assign(new Options(codes), more)
   const queue = createQueue(peer, 'mail')
   await peer.access.create({ name: 'ci', role: 'deployer' }, new Options(codes))
-  await peer.kv.putJson('key', new Set([1]), new Options(codes))
+  await peer.services.create(withIgnoredReplicas, new Options(codes))
   await queue.cancel((await queue.add(1, { id: 'one' })).id)
   await queue.add(1, optionsWith({ id: 'one' }))
   await t.rejects(peer.services.create(specOf('typo'), optionsWith({ wait: true, deadlineMs: 2_000 })))

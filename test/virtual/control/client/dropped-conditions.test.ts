@@ -1,4 +1,4 @@
-/** Tests that a condition which is undefined, as in `{ ifVersion: entry?.version }`, is refused or warned about. */
+/** Tests that a condition which is undefined, as in `{ ifVersion: entry?.version }`, is refused. */
 import t from 'tap'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import type { Peer } from '../../../../lib/index.js'
@@ -6,7 +6,7 @@ import { startPeer } from '../../support.js'
 
 const missing = undefined as never
 const stack = { name: 'shop', text: 'services: { db: { command: sleep } }' }
-const warned: Record<string, [(peer: Peer, condition: object) => Promise<unknown>, option: string, cure: RegExp]> = {
+const calls: Record<string, [(peer: Peer, condition: object) => Promise<unknown>, option: string, cure: RegExp]> = {
   'kv.put': [({ kv }, o) => kv.put('a', '', o), 'ifVersion', /\?\? 'absent'/],
   'kv.putJson': [({ kv }, o) => kv.putJson('a', 1, { ...o, ttlMs: 1_000 }), 'ifVersion', /\?\? 'absent'/],
   'kv.delete': [({ kv }, o) => kv.delete('a', o), 'ifVersion', /skip the delete/],
@@ -16,21 +16,13 @@ const warned: Record<string, [(peer: Peer, condition: object) => Promise<unknown
   'stacks.rollback': [({ stacks }, o) => stacks.rollback('shop', { ...o, to: 1 }), 'ifVersion', /version of a plan/],
 }
 
-const [warnings, ignore] = [[] as string[], () => undefined]
-const peer = await startPeer(t, {
-  logger: { debug: ignore, info: ignore, error: ignore, warn: (_, text) => warnings.push(text) },
-})
+const peer = await startPeer(t, {})
 await peer.namespaces.create({ name: 'team' })
 
-for (const [name, [call, option, cure]] of Object.entries(warned))
-  t.test(`${name} warns once`, async (t) => {
-    const own = () => warnings.filter((text) => text.startsWith(`${name}: ${option} is undefined`))
-    await call(peer, {})
-    t.strictSame(own(), [], 'but not if the option is left out')
-    await call(peer, { [option]: undefined })
-    await call(peer, { [option]: undefined })
-    t.equal(own().length, 1)
-    t.match(own()[0], cure)
+for (const [name, [call, option, cure]] of Object.entries(calls))
+  t.test(`${name} is refused`, async (t) => {
+    await t.resolves(call(peer, {}), 'but not if the option is left out')
+    await t.rejects(call(peer, { [option]: undefined }), { code: 'ERR_SKEIN_INVALID_OPTION', message: cure, detail: { option } })
   })
 
 t.test('the other conditions are refused', async (t) => {

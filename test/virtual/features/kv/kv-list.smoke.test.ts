@@ -47,7 +47,7 @@ t.test('the JSON and text helpers, touch, list options and locks.with work, also
   const peer = await startPeer(t, { name: 'm1' })
   await peer.namespaces.create({ name: 'shop' })
   for (const { kv, locks } of [peer, peer.namespace('shop')]) {
-    const version = await kv.putJson('j', { größe: [1, null] }, { ttlMs: 60_000, ifVersion: undefined, ephemeral: undefined })
+    const version = await kv.putJson('j', { größe: [1, null] }, { ttlMs: 60_000, ephemeral: undefined })
     t.strictSame(await kv.getJson('j'), { größe: [1, null] })
     t.equal(await kv.getText('j', { stale: undefined }), '{"größe":[1,null]}')
     t.strictSame([await kv.getText('none'), await kv.getJson('none')], [undefined, undefined])
