@@ -31,12 +31,13 @@ import type { ThreadOptions } from './thread-options.js'
 export interface PeerOptions extends ThreadOptions {
   /**
    * The data directory, for Raft state and keys. If omitted, state is kept in memory, which suits tests and disposable workers.
+   * With `NODE_ENV=production`, a peer that bootstraps a cluster alone needs it, or the label `skein.in-memory=true`.
    * Managers without a persistent disk are a preview feature; see docs/reference/stability.md.
    */
   readonly dir?: string | undefined
   /**
    * `skein://TOKEN@host:port[,host:port]`, or a function that returns it. If omitted, the peer restarts from `dir` or bootstraps a
-   * cluster.
+   * cluster. With `NODE_ENV=production`, a new peer rejects `join: undefined`.
    */
   readonly join?: string | (() => Promise<string>) | undefined
   /**
@@ -131,6 +132,8 @@ export interface PeerOptions extends ThreadOptions {
 export interface ResolvedPeerOptions {
   readonly dir: string | undefined
   readonly join: string | (() => Promise<string>) | undefined
+  /** Also true for `join: undefined`, as from an unset variable. */
+  readonly isJoinGiven: boolean
   readonly expect: number | undefined
   readonly passphrase: string | (() => Promise<string>) | undefined
   readonly listen: string | undefined
@@ -315,6 +318,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
   return Object.freeze({
     dir,
     join: options.join,
+    isJoinGiven: 'join' in options,
     expect: options.expect,
     passphrase: options.passphrase,
     listen: options.listen,

@@ -19,6 +19,7 @@ import { Bootstrap, type BootstrapEnd, bootstrapCredentials, handleLateMeet } fr
 import { type InitialClusterState, type MeetResponse, readDecided } from '../founding/founding-messages.js'
 import type { OwnKeys } from '../keys/own-keys.js'
 import { noClusterAdvice } from './join-failure.js'
+import { rejectLoneInMemory } from './lone-bootstrap.js'
 import type { StartupWatch } from './startup-watch.js'
 
 export interface ClusterJoinDeps {
@@ -111,8 +112,10 @@ export class ClusterJoin {
         () => bootstrap.progress,
       )
       const end = await ended
-      if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id))
+      if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id)) {
+        if (expect === 1 && isEphemeral) rejectLoneInMemory(labels)
         warnOfBootstrap(logger, bootstrap.skipped, expiryOf(seed))
+      }
       // A majority can bootstrap without the peers that it cannot dial.
       const { wrongAddresses } = bootstrap
       if (wrongAddresses !== undefined) logger.warn({}, `some managers cannot be reached: ${wrongAddresses}`)

@@ -41,7 +41,7 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
     const { channel, logger } = this.#host
     const inApp = (name: 'join' | 'passphrase') =>
       typeof options[name] === 'function' ? () => channel.call('run', name) as Promise<string> : options[name]
-    const own = { ...options, logger, signal, join: inApp('join'), passphrase: inApp('passphrase') }
+    const own = { ...options, logger, signal, ...('join' in options && { join: inApp('join') }), passphrase: inApp('passphrase') }
     const peer = await startPeer(network === undefined ? {} : (await import(network)).network, own, this)
     this.#host.hangObservers.add(() => this.#handOverIfHung())
     this.#serveMembers(peer)

@@ -5,16 +5,16 @@
  */
 
 import { isSkeinError, type SkeinError } from '../../base/errors.js'
-import { isProduction, systemLookup, systemRandom } from '../../base/system.js'
+import { systemLookup, systemRandom } from '../../base/system.js'
 import type { ManagerSelector } from '../../control/client/connection/manager-selector.js'
 import { SeedResolver } from '../../control/client/connection/seeds.js'
-import { acceptsMemory } from '../../model/nodes/in-memory.js'
 import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../protocol/security/index.js'
 import { removeOnDiskControlFile } from '../directory/control-file-location.js'
 import { nextEpoch, readIdentity } from '../directory/state-dir.js'
 import { type JoinWatchDeps, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
+import { checkBootstrapWithoutJoin } from '../joining/lone-bootstrap.js'
 import { ManagerRediscovery } from '../joining/rediscover-managers.js'
 import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
@@ -45,7 +45,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   peer.seeds = input && new SeedResolver(input.addresses, systemLookup, peer.clock)
   const [nowMs, random] = [peer.clock.wallMs(), systemRandom]
   const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
-  if (stored === undefined && joinString === undefined && isProduction()) warnOfLoneBootstrap(peer.options)
+  if (stored === undefined && joinString === undefined) checkBootstrapWithoutJoin(peer.options)
   if (plan.doubtful !== undefined)
     rejectStandalone({ dir, stored: plan.identity, token: plan.doubtful, expect: peer.options.expect })
   peer.identity.now = { ...plan.identity, epoch: nextEpoch(stored?.epoch, peer.clock.wallMs()) }
@@ -54,14 +54,6 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   // Save the keys before any other peer sees them, so that a restart after a crash uses the same key.
   await peer.keys.save()
   peer.plan = { invitation: plan.invitation, doubtful: plan.doubtful }
-}
-
-/** The cluster is stored in `dir`, so a deliberate single instance with a directory gets this warning only at its first start. */
-function warnOfLoneBootstrap({ dir, labels, logger }: PeerState['options']): void {
-  if (dir === undefined && acceptsMemory({ labels })) return
-  const alone =
-    'bootstrapping a cluster of one in production, because join is not set: other instances share no locks, keys or queues with it, so give them all a join string'
-  logger.warn({}, dir === undefined ? `${alone}. Without dir, a restart also loses all keys and jobs` : alone)
 }
 
 /** Fails the start if the peers at a doubtful join string's addresses belong to another cluster. */

@@ -23,7 +23,7 @@ async function isInMemory(peer: Peer): Promise<boolean> {
   return (await peer.problems()).items.some(({ id }) => id === 'memory')
 }
 
-t.test('a lone bootstrap warns only in production, and with a directory only once', async (t) => {
+t.test('in production, a lone bootstrap needs a directory and no undefined join, and warns once', async (t) => {
   // Starts a peer, and returns its warnings and whether that alert is listed.
   const outcomeOf = async (options: PeerOptions) => {
     const { peer, lines } = await startRecordingWarnings(t, options)
@@ -32,14 +32,18 @@ t.test('a lone bootstrap warns only in production, and with a directory only onc
     return [lines.join(), isListed]
   }
   t.intercept(process, 'env', { value: { ...process.env, NODE_ENV: 'test' } })
-  t.same(await outcomeOf({}), ['', false])
+  t.same(await outcomeOf({ join: undefined }), ['', false])
   process.env.NODE_ENV = 'production'
-  t.match(await outcomeOf({}), [/join is not set.*Without dir/, true])
+  const refusal = (option: string) => ({ code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
+  await t.rejects(outcomeOf({}), refusal('dir'))
+  const listen = `127.0.0.1:${(await freePorts(1))[0]}`
+  await t.rejects(outcomeOf({ join: `skein://${newToken()}@${listen}`, listen, expect: 1 }), refusal('dir'))
   // This label declares that running in memory is intended.
   t.same(await outcomeOf({ labels: { [inMemoryLabel]: 'true' } }), ['', false])
   const dir = freshDir(t)
+  await t.rejects(outcomeOf({ dir, join: undefined }), refusal('join'))
   t.match(await outcomeOf({ dir }), [/join is not set.*a join string$/, false])
-  t.same(await outcomeOf({ dir }), ['', false])
+  t.same(await outcomeOf({ dir, join: undefined }), ['', false])
 })
 
 for (const hasDir of [false, true])

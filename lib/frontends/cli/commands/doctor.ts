@@ -2,10 +2,12 @@
  * `skein doctor`: runs the cluster's diagnostic checks and prints their findings, or writes a bug report. The exit code tells
  * scripts whether the checks passed.
  */
+
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { isSkeinError, messageOf, unexpectedOption } from '../../../base/errors.js'
+import { inMemoryLabel } from '../../../model/nodes/in-memory.js'
 import { invalidOption } from '../../../model/options.js'
 import type { Diagnosis, Finding } from '../../../protocol/contract/insight/doctor.js'
 import { addSharedOptions, type WithSession } from '../command.js'
@@ -101,7 +103,8 @@ async function examineHosts(session: CliSession, ref: string | undefined): Promi
 async function checkThisHost({ deps, output, call, signal }: CliSession): Promise<Diagnosis> {
   output.print('no peer runs here, so this machine is checked with the rights of this command')
   const { dockerDriver } = await import('../../../runtime/drivers/index.js')
-  const peer = await deps.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })
+  const labels = { [inMemoryLabel]: 'true' }
+  const peer = await deps.createPeer({ name: 'localhost', listen: '127.0.0.1:0', labels, drivers: [dockerDriver()], signal })
   return await peer.doctor({ ...call, only: 'hosts' }).finally(() => peer.stop())
 }
 
