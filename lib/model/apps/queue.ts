@@ -149,7 +149,7 @@ export const delayMsMax = 365 * dayMs
 /**
  * The default retention of finished jobs. Every manager uses it when applying the log, so changing it needs a new feature level.
  */
-export const defaultKeep = { keepCompleted: 10_000, keepDead: 10_000, keepMs: dayMs } as const
+export const defaultKeep = { keepCompleted: 10_000, keepDead: jobsMax, keepMs: dayMs } as const
 
 /** The whole numbers that each option takes. */
 export const queueOptionRanges = {

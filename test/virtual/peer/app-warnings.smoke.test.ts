@@ -6,6 +6,7 @@ import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import type { Peer, PeerOptions } from '../../../lib/index.js'
+import { jobsMax } from '../../../lib/model/apps/queue.js'
 import { inMemoryLabel } from '../../../lib/model/nodes/in-memory.js'
 import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
 import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer } from '../support.js'
@@ -78,6 +79,19 @@ t.test('an add under the id of a dead or cancelled job warns once, and a duplica
   t.match(await queue.add(1, { id: 'b', replace: true }), { isNew: true })
   t.equal(lines.length, 2)
   t.match(lines, [/job a .*cancelled job.*replace: true/, /job b .*dead job.*replace: true/])
+})
+
+t.test('dead jobs have no limit of their own, and become critical at a quarter of the storage', async (t) => {
+  const peer = await startPeer(t, {})
+  await peer.namespaces.create({ name: 'team', quota: { queueJobs: 8 } })
+  const queue = createQueue(peer.namespace('team'), 'mail', { attemptsMax: 1 })
+  queue.work(() => Promise.reject(new Error('no')), { onFailed() {} })
+  for (const severity of ['warning', 'critical']) {
+    await t.rejects((await queue.add(1)).result())
+    await pass(5_000)
+    t.match((await peer.problems()).items, [{ title: /dead job/, severity }])
+  }
+  t.equal((await queue.status()).keepDead, jobsMax)
 })
 
 t.test('a revocation names the keys that survive it, and a rotation names ca rotate', async (t) => {

@@ -24,6 +24,7 @@ import type {
   Revocation,
   TakenJob,
 } from '../../../protocol/contract/apps/queues.js'
+import { defaultKeepDead } from '../../../protocol/store/resources/queue/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { ActivityStore } from '../activity/activity-store.js'
@@ -45,6 +46,7 @@ export function presentQueue(record: QueueRecord, view: StoreView, nowMs: number
     ...(schedules > 0 && { schedules }),
     isPaused,
     ...defaultKeep,
+    keepDead: defaultKeepDead(view),
     ...settings,
     totals: { added, completed, failed, lost, dead },
   }

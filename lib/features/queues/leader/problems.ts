@@ -15,7 +15,10 @@ import { nameKey } from '../../../model/apps/lease.js'
 import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
 import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
+import { shareOfQueueStorage } from '../../../protocol/store/resources/queue/capacity.js'
 
+/** Dead jobs are never evicted, so the problem escalates while most of the storage is still free. */
+const deadShareMax = 0.25
 /** Workers are absent for a shorter time during an election or a restart. */
 const absentMs = 10_000
 /** Time for an aborted handler to clean up. */
@@ -36,10 +39,17 @@ function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): FoundProblem 
   const index = view.queues.index(nameKey(queue))
   const [oldest, name] = [index.first('dead'), asArgument(queue)]
   if (oldest === undefined) return undefined
+  const jobs = index.count('dead')
+  const share = shareOfQueueStorage(view, queue.namespace, { jobs, bytes: index.deadBytes })
   // A viewer reads the problems, but may not read jobs. So the entry quotes neither an id nor an error.
   return {
-    ...commonFields(queue, 'dead', `has ${pluralize(index.count('dead'), 'dead job')}`),
+    ...commonFields(queue, 'dead', `has ${pluralize(jobs, 'dead job')}`),
     detail: 'a dead job has used up its attempts, or kept losing its worker',
+    ...(share >= deadShareMax && {
+      severity: 'critical',
+      outage: false,
+      detail: `they take ${Math.min(100, Math.floor(100 * share))}% of the storage for jobs, and new jobs are rejected once it is full; the setting keepDead limits them`,
+    }),
     remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
     sinceMs: oldest.atMs,
   }

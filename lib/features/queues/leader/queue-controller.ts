@@ -177,7 +177,7 @@ export class QueueController implements Controller {
     if (this.#tidying.has(queue)) return Number.POSITIVE_INFINITY
     if (this.#queues.countHeldBy(noLease) > 0 && this.#queues.index(queue).revoked.size > 0) return 0
     const dueMs = this.#queues.index(queue).nextDue(1)[0]?.atMs ?? Number.POSITIVE_INFINITY
-    return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
+    return Math.min(dueMs, (nextToDrop(this.#deps.store.view(), queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
   }
 
   #scheduleCheck(queue: string, wantedMs: number, nowMs: number): void {

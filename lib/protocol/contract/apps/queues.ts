@@ -49,7 +49,7 @@ export interface QueueSettings {
   readonly rateWindowMs?: number | null | undefined
   /** How many completed and cancelled jobs are kept. Default 10,000. */
   readonly keepCompleted?: number | null | undefined
-  /** How many dead jobs are kept. Default 10,000. */
+  /** How many dead jobs are kept. Default: all, which the status shows as 1,000,000. */
   readonly keepDead?: number | null | undefined
   /** How long a completed or cancelled job is kept at most. Default: a day. */
   readonly keepMs?: number | null | undefined

@@ -32,6 +32,13 @@ function remainingCapacity(view: StoreView, namespace: string | undefined, quota
   return Math.min(inCluster, inQuota, tenantsMax[quota] - counts.ofTenants)
 }
 
+/** The part of a namespace's storage for jobs that `size` takes, by number or by bytes, whichever is larger. */
+export function shareOfQueueStorage(view: StoreView, namespace: string | undefined, size: QueueSize): number {
+  const limitOf = (quota: 'queueJobs' | 'queueBytes', clusterMax: number): number =>
+    namespace === undefined ? clusterMax : Math.min(quotaOf(view, namespace, quota) ?? clusterMax, tenantsMax[quota])
+  return Math.max(size.jobs / limitOf('queueJobs', jobsMax), size.bytes / limitOf('queueBytes', jobsBytesMax))
+}
+
 export function hasQueueCapacity(view: StoreView, namespace: string | undefined, more: QueueSize): boolean {
   return (
     more.jobs <= remainingCapacity(view, namespace, 'queueJobs') && more.bytes <= remainingCapacity(view, namespace, 'queueBytes')

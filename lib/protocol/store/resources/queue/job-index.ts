@@ -52,6 +52,7 @@ export class JobIndex {
   #reserved = 0
   #sizeBytes = 0
   #spentBytes = 0
+  #deadBytes = 0
 
   constructor(key: string) {
     this.key = key
@@ -77,6 +78,9 @@ export class JobIndex {
   }
   get spentBytes(): number {
     return this.#spentBytes
+  }
+  get deadBytes(): number {
+    return this.#deadBytes
   }
   get(id: string): JobRecord | undefined {
     return this.#jobs.get(id)
@@ -138,6 +142,7 @@ export class JobIndex {
     const bytes = by * bytesOf(job)
     this.#sizeBytes += bytes
     if (state === 'completed' || state === 'cancelled') this.#spentBytes += bytes
+    if (state === 'dead') this.#deadBytes += bytes
     if (!isSuspect || job.hold === undefined) return
     const count = (this.#leasesWithSuspect.get(job.hold.lease) ?? 0) + by
     if (count === 0) this.#leasesWithSuspect.delete(job.hold.lease)

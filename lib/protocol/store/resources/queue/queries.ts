@@ -20,6 +20,11 @@ const spentBytesMax = 32 * 1024 * 1024
  */
 const heldMax = 10_000
 
+/** The default of `keepDead`. Every manager uses it when applying the log. */
+export function defaultKeepDead(view: Pick<StoreView, 'cluster'>): number {
+  return supports(view.cluster, 'lastingDeadJobs') ? defaultKeep.keepDead : 10_000
+}
+
 /** True if the cluster's feature level supports cancelling and replacing jobs, rate limits and late results. */
 export function hasJobControl(view: Pick<StoreView, 'cluster'>): boolean {
   return supports(view.cluster, 'jobControl')
@@ -45,10 +50,14 @@ export function nextFor(queues: QueueView, key: string, lease: string): JobRecor
  * The finished job that retention deletes next, and when. `atMs: 0` means at once. "Spent" jobs are the completed and cancelled
  * ones; dead-lettered jobs have their own limit, and do not expire.
  */
-export function nextToDrop(queues: QueueView, key: string): { readonly job: JobRecord; readonly atMs: number } | undefined {
+export function nextToDrop(
+  view: Pick<StoreView, 'cluster' | 'queues'>,
+  key: string,
+): { readonly job: JobRecord; readonly atMs: number } | undefined {
+  const { queues } = view
   const [settings, index] = [queues.record(key)?.settings, queues.index(key)]
   const [dead, job] = [index.first('dead'), index.firstSpent]
-  if (dead !== undefined && index.count('dead') > (settings?.keepDead ?? defaultKeep.keepDead)) return { job: dead, atMs: 0 }
+  if (dead !== undefined && index.count('dead') > (settings?.keepDead ?? defaultKeepDead(view))) return { job: dead, atMs: 0 }
   if (job === undefined) return undefined
   const isOver = index.spent > (settings?.keepCompleted ?? defaultKeep.keepCompleted) || index.spentBytes > spentBytesMax
   return { job, atMs: isOver ? 0 : job.atMs + (settings?.keepMs ?? defaultKeep.keepMs) }

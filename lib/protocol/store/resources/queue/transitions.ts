@@ -66,7 +66,7 @@ export function settleQueue(draft: StoreDraft, key: string, count: number, count
   const was = queues.record(key)
   if (was === undefined) return
   for (let left = count; left > 0; left--) {
-    const next = nextToDrop(queues, key)
+    const next = nextToDrop(draft.tables, key)
     if (next === undefined || next.atMs > draft.atMs) break
     dropFinished(draft, next.job)
   }
