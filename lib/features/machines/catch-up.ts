@@ -1,7 +1,7 @@
 /**
  * Each manager runs a replica (a "copy") of an app's state machine. A replica must not replay commands that an older version of
  * the machine's code applied. It skips them by requesting a checkpoint (a snapshot of the state) from a manager that still has
- * that version.
+ * that version. A replica that has diverged requests a checkpoint in the same way.
  */
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'

@@ -38,7 +38,8 @@ export interface MachineSource {
 /** What the leader needs to know of a copy, to choose the one that serves. */
 export interface CopyReport {
   /**
-   * `waiting`: it needs a checkpoint from older code. `restoring`: a restore is taking so long that another replica should serve.
+   * `waiting`: it needs a checkpoint from older code, or because it has diverged. `restoring`: a restore is taking so long that
+   * another replica should serve.
    */
   readonly state: 'working' | 'restoring' | 'waiting' | 'stopped'
   /** 0 for code without a version. */
@@ -87,6 +88,7 @@ export class MachineCopy {
   readonly #catchUp: CatchUp
   #digests = new MachineDigests(Number.POSITIVE_INFINITY)
   #compared: MachineDigest | undefined
+  #diverged: MachineCopyState['diverged']
   /** The first difference since the last `restore`. */
   #difference: SkeinError | undefined
   /** Set if `restore` has ignored a checkpoint with commands. A snapshot of this copy would then lose them for good. */
@@ -121,7 +123,7 @@ export class MachineCopy {
   /** Why this copy has stopped, or how it differs. */
   get fault(): string | undefined {
     const step = this.#source && this.#nextStep(this.#source)
-    if (step?.type === 'wait') return this.#checkpointFailure
+    if (step?.type === 'wait') return this.#checkpointFailure ?? this.#difference?.message
     return (step?.type === 'halt' ? this.#haltError(step) : (this.#missingState ?? this.#difference))?.message
   }
 
@@ -129,6 +131,10 @@ export class MachineCopy {
   get isCurrent(): boolean {
     const record = this.#record
     return record === undefined || (record.version ?? 0) === this.version
+  }
+
+  get #isSound(): boolean {
+    return this.#failed === undefined && this.#diverged?.isTolerated !== false
   }
 
   get #record(): MachineRecord | undefined {
@@ -148,7 +154,7 @@ export class MachineCopy {
    */
   nextDigest(): Omit<MachineDigest, 'by'> | undefined {
     const [record, to] = [this.#record, this.#position?.index]
-    if (record?.checkpoint === undefined || to === undefined || this.#failed !== undefined) return undefined
+    if (record?.checkpoint === undefined || to === undefined || !this.#isSound) return undefined
     const { digest, checkpoint } = record
     const from = Math.max(this.#digests.fromIndex, Math.min(checkpoint.index, digest?.to ?? 0))
     const isKnown = digest !== undefined && (digest.to > to || (digest.to === to && digest.from >= from))
@@ -228,11 +234,17 @@ export class MachineCopy {
 
   /**
    * `restore` the checkpoint, `apply` the tail, `rest` when up to date, `wait` for a checkpoint from the older code that applied
-   * the tail, or `halt` because the replica has failed, is outdated or was removed.
+   * the tail or from a replica that has not diverged, or `halt` because the replica has failed, is outdated or was removed.
    */
   #nextStep(source: MachineSource): MachineCopyStep {
     const { machines, version } = source.view()
-    const state = { position: this.#position, failed: this.#failed, version: this.version, mayAdopt: this.#mayAdopt }
+    const state = {
+      position: this.#position,
+      failed: this.#failed,
+      diverged: this.#diverged,
+      version: this.version,
+      mayAdopt: this.#mayAdopt,
+    }
     return nextStep(state, machines.get(this.name), version)
   }
 
@@ -254,7 +266,7 @@ export class MachineCopy {
       this.#results.add(index, result)
       this.#position = { id: record.id, index }
       if (index === record.digest?.to) this.#compare(record)
-      if (this.#failed !== undefined) return
+      if (!this.#isSound) return
       this.#waiters.releaseAt(index)
       if (this.#runningMethod !== undefined || this.#clock.now() >= untilMs) return
     }
@@ -262,24 +274,27 @@ export class MachineCopy {
 
   /** Compares this copy's results with the record's digest, once the copy has applied its commands. */
   #compare(record: MachineRecord | undefined): void {
-    if (record?.checkpoint === undefined || record.id !== this.#position?.id || this.#failed !== undefined) return
+    if (record?.checkpoint === undefined || record.id !== this.#position?.id || !this.#isSound) return
     const { digest, checkpoint } = record
     this.#digests.forgetUpTo(Math.min(checkpoint.index, digest?.from ?? checkpoint.index))
     if (digest === undefined || digest === this.#compared || digest.to > this.#position.index) return
     this.#compared = digest
     const own = this.#digests.between(digest.from, digest.to)
     if (own === undefined || own === digest.value) return
-    // An unversioned replica keeps running, so that existing programs whose results differ harmlessly do not break.
     const error = divergedError(this.name, digest, this.version)
-    if (this.version > 0) this.#failed = { checkpoint: checkpoint.id, error }
+    this.#diverged = { to: digest.to, isTolerated: false }
     this.#difference ??= error
     this.#log('differs', error)
   }
 
-  /** @param error Undefined if no running manager has the code that applied the tail. */
+  /** @param error Undefined if no running manager has a sound replica of the code that applied the tail. */
   #noCheckpoint(error: unknown): void {
     const record = this.#record
     if (record === undefined || this.state !== 'waiting') return
+    if (error === undefined && this.#diverged?.isTolerated === false) {
+      this.#noBetterReplica(record, this.#diverged.to)
+      return
+    }
     if (error === undefined && record.version === undefined) {
       this.#mayAdopt = true
       this.wake()
@@ -289,6 +304,19 @@ export class MachineCopy {
     this.#checkpointFailure = thrownMessage(failure)
     this.#log('waits', failure)
     this.#waiters.failAll(failure)
+  }
+
+  /**
+   * Without a version, results may differ harmlessly or after any deploy, which must not stop every replica. The checkpoint then
+   * gives them all one state. A version promises equal results, so that replica stops until the old code is back.
+   */
+  #noBetterReplica({ checkpoint }: MachineRecord, to: number): void {
+    if (this.version > 0 && this.#difference !== undefined) this.#failed = { checkpoint: checkpoint?.id, error: this.#difference }
+    else {
+      this.#diverged = { to, isTolerated: true }
+      this.#source?.refresh?.(this.name).catch(() => undefined) // the next regular checkpoint has the same effect
+    }
+    this.wake()
   }
 
   #log(kind: string, error: unknown): void {
@@ -315,7 +343,7 @@ export class MachineCopy {
       this.#results = results
       this.#digests = new MachineDigests(checkpoint.index)
       this.#position = { id: record.id, index: checkpoint.index }
-      this.#failed = this.#difference = this.#checkpointFailure = undefined
+      this.#failed = this.#diverged = this.#difference = this.#checkpointFailure = undefined
     } catch (cause) {
       this.#fail(record, 'restore', `restore threw: ${thrownMessage(cause)}`, cause)
     }
@@ -351,7 +379,8 @@ export class MachineCopy {
   }
 
   #haltError({ reason }: Extract<MachineCopyStep, { type: 'halt' }>): SkeinError {
-    if (reason === 'failed' && this.#failed !== undefined) return this.#failed.error
+    const failure = this.#failed?.error ?? this.#difference
+    if (reason === 'failed' && failure !== undefined) return failure
     const record = this.#record
     if (reason === 'outdated' && record !== undefined) {
       const error = outdatedError(record, this.version)
@@ -365,7 +394,7 @@ export class MachineCopy {
   #timeoutError(timeoutMs: number): SkeinError {
     const reason =
       this.state === 'waiting'
-        ? "this manager's replica still waits for a checkpoint by the older version; allow a longer deadlineMs"
+        ? "this manager's replica still waits for a checkpoint from another manager; allow a longer deadlineMs"
         : this.#runningMethod === undefined
           ? "this manager's replica is still behind the log; allow a longer deadlineMs"
           : `its ${this.#runningMethod}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartHint}`

@@ -13,6 +13,11 @@ export interface MachineCopyState {
   readonly version?: number
   /** True if this replica may replay commands that unversioned code applied, because no manager runs that code any more. */
   readonly mayAdopt?: boolean
+  /**
+   * Set if the object's results up to the log index `to` differ from those that were acknowledged. `isTolerated`: no manager has
+   * a better replica, so this one serves until there is a checkpoint.
+   */
+  readonly diverged?: { readonly to: number; readonly isTolerated: boolean } | undefined
 }
 
 export type MachineCopyStep =
@@ -23,7 +28,7 @@ export type MachineCopyStep =
   | { readonly type: 'rest'; readonly index: number }
   /**
    * The object is valid at `index`. Older code applied the later commands, so it can advance only through a checkpoint from that
-   * code.
+   * code. A diverged object also needs a checkpoint, and is valid at no index, which is given as -1.
    */
   | { readonly type: 'wait'; readonly record: MachineRecord; readonly index: number }
   /** Only another checkpoint can repair the object. */
@@ -31,19 +36,22 @@ export type MachineCopyStep =
 
 /** @param version The log index that the tables have reached. */
 export function nextStep(state: MachineCopyState, record: MachineRecord | undefined, version: number): MachineCopyStep {
-  const { position, failed, version: own = 0, mayAdopt } = state
+  const { position, failed, version: own = 0, mayAdopt, diverged } = state
+  const isWrong = diverged?.isTolerated === false
   // After a second promotion, the tables start empty and are behind the object.
   if (position !== undefined && version < position.index)
-    return failed === undefined ? { type: 'rest', index: position.index } : { type: 'halt', reason: 'failed' }
+    return failed === undefined && !isWrong ? { type: 'rest', index: position.index } : { type: 'halt', reason: 'failed' }
   if (record !== undefined && newestVersion(record) > own) return { type: 'halt', reason: 'outdated' }
   const isSameMachine = position !== undefined && position.id === record?.id
   if (record?.checkpoint !== undefined) {
     const { checkpoint } = record
-    const isNeeded = failed ? failed.checkpoint !== checkpoint.id : !isSameMachine || position.index < checkpoint.index
+    const repairs = diverged !== undefined && checkpoint.index >= diverged.to
+    const isNeeded = failed ? failed.checkpoint !== checkpoint.id : repairs || !isSameMachine || position.index < checkpoint.index
     if (isNeeded) return { type: 'restore', record, checkpoint }
   }
   if (failed !== undefined) return { type: 'halt', reason: 'failed' }
   if (position !== undefined && !isSameMachine) return { type: 'halt', reason: 'removed' }
+  if (isWrong && record !== undefined) return { type: 'wait', record, index: -1 }
   // A machine's id is the log index at which it was created.
   const index = position?.index ?? record?.id ?? 0
   if (record === undefined || index >= record.lastIndex) return { type: 'rest', index }

@@ -13,8 +13,8 @@ export function divergedError(name: string, { from, to, by }: MachineDigest, ver
   const what = `replicas differ: for the commands after index ${from} up to ${to}, apply gave other results here than it gave on ${by}`
   const hint =
     version === 0
-      ? 'Either apply is not deterministic, or its code has changed; give the codec a version, and raise it with each change'
-      : `Therefore ${stopped}. Make apply deterministic; if its code has changed, start the old code again, then deploy with a higher codec.version`
+      ? "This manager's replica restores a checkpoint from one that agrees, or goes on if there is none. Either apply is not deterministic, or its code has changed; give the codec a version, and raise it with each change"
+      : `Therefore ${stopped} until it has a checkpoint from one that agrees. Make apply deterministic; if its code has changed, start the old code again, then deploy with a higher codec.version`
   return machineFailed(name, 'replay', `${what}. ${hint}`)
 }
 

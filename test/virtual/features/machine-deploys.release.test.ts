@@ -8,7 +8,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import type { Peer, StateMachine } from '../../../lib/index.js'
-import { connect, createPeer, eventually, freePorts, freshDir, newToken, type Teardown } from '../support.js'
+import { connect, createPeer, eventually, freePorts, freshDir, newToken, pass, type Teardown } from '../support.js'
 
 const json = {
   encode: (value: number) => Buffer.from(JSON.stringify(value)),
@@ -190,7 +190,7 @@ t.test('a version that is not a whole number from 1 is ignored, with one warning
   }
 })
 
-t.test('replicas without a version report which manager differs, and keep running', async (t) => {
+t.test('a replica without a version that differs restores a checkpoint, and never stops the others', async (t) => {
   await using cluster = await deployment(t, [unversioned, unversioned, unversioned])
   await cluster.propose(0, 100)
   const leader = await cluster.leader()
@@ -199,13 +199,25 @@ t.test('replicas without a version report which manager differs, and keep runnin
   await cluster.deploy(other, { fee: 1 })
   await eventually('the report', async () => cluster.errors.length > 0)
   t.match(cluster.errors, [/^machine till: replicas differ: .* than it gave on m\d\./])
-  t.equal(await cluster.read(other), 99)
+  t.equal(await cluster.read(other), 100)
   await using client = await connect(cluster.join, { logger: silentLogger })
-  const faults = async () => (await client.machines.list()).items[0]?.faults
-  t.same(await faults(), [{ manager: `m${other}`, message: cluster.errors[0] }])
-  await cluster.deploy(other, unversioned)
-  await cluster.read(other)
-  t.equal(await faults(), undefined)
+  t.equal((await client.machines.list()).items[0]?.faults, undefined)
+  await cluster.propose(leader, 100)
+  await pass(1_000)
+  t.equal(await cluster.read(other), 200, 'also for the next difference')
+})
+
+t.test('if every replica without a version differs after a deploy, all go on with one state', async (t) => {
+  await using cluster = await deployment(t, [unversioned, unversioned, unversioned])
+  await cluster.propose(0, 100)
+  await pass(1_000)
+  await Promise.all([0, 1, 2].map((at) => cluster.app(at).peer.stop()))
+  await Promise.all([0, 1, 2].map((at) => cluster.deploy(at, { fee: at + 1 })))
+  await pass(2_000)
+  const sums = await Promise.all([0, 1, 2].map((at) => cluster.read(at)))
+  t.equal(new Set(sums).size, 1)
+  t.ok(Number(sums[0]) < 100)
+  await t.resolves(cluster.propose(0, 100))
 })
 
 t.test('another manager takes the checkpoints of a leader whose snapshot throws', async (t) => {

@@ -15,6 +15,7 @@ const withCheckpoint = { ...withoutCheckpoint, checkpoint: { id: 'c', index: 20 
 const fresh: MachineCopyState = { position: undefined, failed: undefined }
 /** A replica that has applied the commands of the machine `id` up to `index`. */
 const at = (index: number, id = 10): MachineCopyState => ({ position: { id, index }, failed: undefined })
+const diverged = (to: number, isTolerated: boolean): MachineCopyState => ({ ...at(25), diverged: { to, isTolerated } })
 
 t.test('the next step follows from the position and the record', async (t) => {
   // Each row has a title, the replica's state, the machine's record, the index that the tables have reached, and the expected
@@ -37,6 +38,11 @@ t.test('the next step follows from the position and the record', async (t) => {
       40,
       { type: 'halt', reason: 'failed' },
     ],
+    ['diverged', diverged(25, false), withCheckpoint, 40, { type: 'wait', index: -1 }],
+    ['diverged within the checkpoint', diverged(20, false), withCheckpoint, 40, { type: 'restore' }],
+    ['diverged, and ahead of the tables', diverged(25, false), withCheckpoint, 24, { type: 'halt' }],
+    ['diverged like all others', diverged(25, true), withCheckpoint, 40, { type: 'apply', index: 25 }],
+    ['diverged like all others, until a checkpoint', diverged(20, true), withCheckpoint, 40, { type: 'restore' }],
     ['failed with an older checkpoint', { ...at(25), failed: { checkpoint: 'b' } }, withCheckpoint, 40, { type: 'restore' }],
     ['failed, and ahead of the tables', { ...at(25), failed: { checkpoint: 'd' } }, withCheckpoint, 24, { type: 'halt' }],
   ]
