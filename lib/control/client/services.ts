@@ -3,7 +3,7 @@
  * option, a write also waits until the service has converged.
  */
 
-import { isSkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { passWarnings } from '../../model/call-warnings.js'
 import { unsentPathOf } from '../../model/data/files.js'
 import { rejectBareNumber, rejectUndefinedCondition } from '../../model/option-mistakes.js'
@@ -92,11 +92,16 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     if (desired > 0) await done({ ...o, ...listenerOf(o), ...left() }, async () => written, goalOf)
     return service
   }
+  const ensure = async (spec: ServiceSpec, o: WaitingCall | undefined): Promise<Service> => {
+    const { isIgnored, ...service } = await call('services.ensure', { spec }, o, waitingCallOptions)
+    if (!isIgnored || o?.wait !== true) return service
+    const message = `services.ensure: ${spec.name} has had this spec before and now has another, so this one will not run; to return to it, call services.update('${spec.name}', () => spec). To accept the other one, leave out wait and call services.wait('${spec.name}')`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'spec', reason: 'superseded' })
+  }
   const services: PlainServices = {
     create: (spec, o) =>
       writeAndWait(o, () => uploadAndWrite(spec, o, (sent) => call('services.create', { spec: sent }, o, waitingCallOptions))),
-    ensure: (spec, o) =>
-      writeAndWait(o, () => uploadAndWrite(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waitingCallOptions))),
+    ensure: (spec, o) => writeAndWait(o, () => uploadAndWrite(spec, o, (sent) => ensure(sent, o))),
     async sendFiles(spec, o) {
       rejectUnknownOptions('services.sendFiles', o, ['onProgress'], sharedOptions)
       return hasFilesToUpload(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec

@@ -87,13 +87,14 @@ export interface Services extends ServiceRollouts {
   /**
    * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
    * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
-   * Its `warnings` then say so.
+   * Its `warnings` then say so, and with `wait` the call rejects.
    * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change. Also ERR_SKEIN_NOT_FOUND (a secret,
    *   config or network in the spec), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_INVALID_SPEC,
    *   ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE,
    *   ERR_SKEIN_TOO_LARGE, and the common errors listed under `Call`
    * @throws With `wait`: ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED,
-   *   ERR_SKEIN_NOT_CONVERGED, or ERR_SKEIN_VERSION_CONFLICT if a newer change supersedes this one
+   *   ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_PRECONDITION (the service has moved on from this spec), or ERR_SKEIN_VERSION_CONFLICT if a
+   *   newer change supersedes this one
    * @example
    * await cluster.services.ensure({ name: 'cache', task: { image: 'redis:7' } }, { wait: true })
    */
@@ -254,7 +255,8 @@ export const serviceMethods = {
    */
   'services.ensure': defineMethod({
     params: v.strictObject({ spec, restrictedTo }),
-    result: returns<Service>(),
+    // `isIgnored`: the service keeps another spec than this one.
+    result: returns<Service & { readonly isIgnored?: true }>(),
     target: { of: ({ spec }) => [spec?.name] },
     access: 'restricted',
     keyRole: 'deployer',

@@ -44,7 +44,8 @@ export function ensureHandler(
     if (plan.type !== 'write') {
       if (ensuredOps.length > 0 && !restrictedTo) await submit(ensuredOps, context)
       const record = service as ServiceRecord
-      return withWarnings(presentService(view, record), plan.type === 'leave' ? ignoredSpecWarnings(spec, record) : [])
+      const warnings = plan.type === 'leave' ? ignoredSpecWarnings(spec, record) : []
+      return { ...withWarnings(presentService(view, record), warnings), ...(warnings.length > 0 && { isIgnored: true }) }
     }
     if (restrictedTo) throw notConfirmed(spec.name, service, restrictedTo)
     const writes = writesOver((ops, its) => submit([...ops, ...ensuredOps], its))

@@ -61,17 +61,20 @@ const inlineSpec = (name: string, more: Partial<ServiceSpec> = {}, task = {}): S
 const stackOf = (services: object, more = {}) => ({ name: 'shop', text: JSON.stringify({ services, ...more }) })
 const textsOf = ({ warnings }: { warnings: readonly { why: string }[] }) => warnings.map(({ why }) => why).join('\n')
 
-t.test('ensure warns when it ignores a spec that differs from the running one', async (t) => {
+t.test('ensure warns when it ignores a spec that differs from the running one, or rejects if it was to wait', async (t) => {
   const { peer, state } = await setUp(t)
   // `ensure` creates or updates a service, but ignores a spec that the service has had before.
   const ensure = async (spec: ServiceSpec) => (await peer.services.ensure(spec, waiting)).warnings
   const version = (V: string, replicas = 1) => inlineSpec('web', { mode: { replicas } }, { env: { V } })
   for (const spec of [version('1'), version('1'), version('2'), version('2')]) t.equal(await ensure(spec), undefined)
   const ignored = [/changed nothing: web has had this spec before.*services\.update/]
-  t.match([await ensure(version('1')), await ensure(version('1'))], [ignored, ignored], 'a reverted commit')
+  const superseded = { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'superseded' } }
+  await t.rejects(ensure(version('1')), superseded, 'a reverted commit')
+  for (const _ of [1, 2]) t.match((await peer.services.ensure(version('1'))).warnings, ignored)
+  t.match(await peer.services.wait('web'), [{ service: { spec: version('2') } }])
   t.equal(state.logged.filter((text) => text.includes('services.ensure')).length, 1, 'the log has it once')
   t.equal(await ensure(version('2', 2)), undefined)
-  t.match(await ensure(version('2', 1)), ignored, 'a reverted count')
+  await t.rejects(ensure(version('2', 1)), superseded, 'a reverted count')
   await peer.services.scale('web', 3)
   t.equal(await ensure(version('2', 2)), undefined, "an operator's scale")
   const broken = inlineSpec('web', {}, { command: ['crash'] })
