@@ -11,7 +11,7 @@ import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/mac
 import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 import { kindOf, rejectAsync, rejectGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
-import { claimForCommand, claimMachine, type MachineUser } from './machine-use.js'
+import { claimMachine, type MachineUse, type MachineUser } from './machine-use.js'
 import { captureSnapshot, type EntryPosition, type RaftTransport } from './runner/index.js'
 import type { CommandMachine, StateMachine } from './typed-machine.js'
 
@@ -25,6 +25,7 @@ interface Member extends MachineUser {
 export class AppCode<C, R> implements CommandMachine<R> {
   readonly #machine: StateMachine<C, R, AnySnapshot>
   readonly #member: Member
+  readonly #use: MachineUse
   /** The exception that has stopped this member. */
   #failure: { readonly name: string; readonly error: unknown } | undefined
   #isStateMissing = false
@@ -35,6 +36,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
     requireMachine(machine)
     this.#machine = machine
     this.#member = member
+    this.#use = claimMachine(machine, member)
   }
 
   /**
@@ -55,8 +57,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   apply(bytes: Uint8Array, at: EntryPosition): R {
-    const warning = claimForCommand(this.#machine, this.#member)
-    if (warning !== undefined) this.#warn(warning)
+    this.#use.hasState = true
     const command = this.orStop('codec.decode', () => checkDecoded(this.#machine.codec.decode(bytes)))
     return this.orStop('stateMachine.apply', () => this.#machine.apply(command, at))
   }
@@ -68,7 +69,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   async restore(chunks: AsyncGenerator<Uint8Array>): Promise<void> {
-    claimMachine(this.#machine, this.#member)
+    this.#use.hasState = true
     const [name, abandoned] = ['stateMachine.restore', deferred()]
     this.#abandonRestore = () => {
       this.#warn(`${name} has not finished, and stop() no longer waits for it`)
@@ -170,6 +171,7 @@ function requireMachine(machine: unknown): void {
   const missing = Object.entries(wanted).find(([, value]) => typeof value !== 'function')
   if (missing !== undefined) throw unexpectedOption('stateMachine', machine, `an object with a function ${missing[0]}`)
   rejectAsync('stateMachine.codec', { encode, decode }, ['encode', 'decode'])
+  rejectAsync('stateMachine', { apply }, ['apply'])
   rejectGenerator('stateMachine.apply', apply)
 }
 

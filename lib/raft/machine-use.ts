@@ -1,8 +1,8 @@
 /**
- * Detects a state machine that gets a group's commands twice, because two members share it, or because it is opened again with the
- * state that the log is about to rebuild. That does no harm if the app has emptied it, or if its commands are idempotent. Neither
- * can be seen from outside, so it gets a warning and is not refused.
+ * Rejects a state machine that would get a group's commands twice, because two members share it, or because it is opened again
+ * with the state that the log is about to rebuild.
  */
+import { SkeinError } from '../base/errors.js'
 import type { RaftId } from './core/index.js'
 
 export interface MachineUser {
@@ -11,23 +11,29 @@ export interface MachineUser {
   readonly dir?: string | undefined
 }
 
-/** The member whose commands or snapshot each machine has received last. */
-const writers = new WeakMap<object, MachineUser>()
-const reported = new WeakSet<object>()
-
-/** Notes that the machine's state is now this member's. */
-export function claimMachine(machine: object, member: MachineUser): void {
-  writers.set(machine, member)
+export interface MachineUse {
+  readonly member: MachineUser
+  /** Set once the machine has received a command or a snapshot. */
+  hasState: boolean
 }
 
-/** Claims the machine for a command. Returns a warning, once for each machine, if it may have received that command before. */
-export function claimForCommand(machine: object, member: MachineUser): string | undefined {
-  const writer = writers.get(machine)
-  if (writer === member) return undefined
-  claimMachine(machine, member)
-  if (writer?.clusterId !== member.clusterId || reported.has(machine)) return undefined
+/** The latest use of each machine. */
+const uses = new WeakMap<object, MachineUse>()
+
+/** Notes that this member is about to use the machine. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function claimMachine(machine: object, member: MachineUser): MachineUse {
+  const last = uses.get(machine)
+  if (last !== undefined && repeatsCommands(last, member)) {
+    const message = `stateMachine: member ${last.member.id} has used this object before, so commands would be applied to it twice; make a new one for each Raft.open`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'stateMachine' })
+  }
+  const use = { member, hasState: false }
+  uses.set(machine, use)
+  return use
+}
+
+function repeatsCommands({ member: last, hasState }: MachineUse, next: MachineUser): boolean {
+  if (last.clusterId !== next.clusterId) return false
   // A member that starts again in memory, or in another directory, has a new log.
-  if (writer.id === member.id && (member.dir === undefined || writer.dir !== member.dir)) return undefined
-  reported.add(machine)
-  return `stateMachine: member ${writer.id} has used this object before. Unless you have emptied it since, commands are applied to it twice; make a new one for each Raft.open`
+  return last.id !== next.id || (hasState && next.dir !== undefined && last.dir === next.dir)
 }

@@ -108,47 +108,33 @@ t.test('frames of another cluster, or with an id as a text, warn once', async (t
   t.equal(warnings.length, 2)
 })
 
-t.test('a state machine can be opened again if a snapshot replaces its state', async (t) => {
-  const { group, warnings } = setUp(t)
+const usedBefore = { code: 'ERR_SKEIN_INVALID_OPTION', message: /twice.*each Raft.open/, detail: { option: 'stateMachine' } }
+
+t.test('a state machine that has commands cannot be opened on their log again', async (t) => {
+  const { group } = setUp(t)
   const stateMachine = new SumMachine()
   const snapshots = t.capture(stateMachine, 'snapshot', stateMachine.snapshot)
   const options = { bootstrap: [1], dir: t.testdir(), stateMachine }
-  const restart = async () => {
-    await group.end()
-    await group.start(1, options)
-    return (await group.leader()).raft
-  }
-  const first = await restart()
-  await first.apply({ add: 5 })
+  await group.start(1, options)
+  await group.end()
+  await group.start(1, options)
+  await (await group.leader()).raft.apply({ add: 5 })
+  await group.end()
+  await t.rejects(group.start(1, options), usedBefore)
+  t.equal(stateMachine.sum, 5)
   t.same(snapshots(), [], 'snapshot may have side effects, so only a real snapshot calls it')
-  await first.snapshot()
-  await (await restart()).apply({ add: 1 })
-  await restart()
-  t.equal(stateMachine.sum, 6)
-  t.same(warnings, [])
 })
 
-t.test('a state machine that gets the same commands again warns once', async (t) => {
-  const { group, warnings } = setUp(t)
-  const options = { bootstrap: [1], dir: t.testdir(), stateMachine: new SumMachine() }
-  for (const _ of [1, 2, 3]) {
-    await group.start(1, options)
-    await (await group.leader()).raft.apply({ add: 5 })
-    await group.end()
-  }
-  t.match(warnings, [/^Raft member 1: stateMachine: .*twice.*each Raft.open/])
-  t.equal(warnings.length, 1)
+t.test('members cannot share a state machine', async (t) => {
+  const { group } = setUp(t)
+  const options = { bootstrap: [1, 2], stateMachine: new SumMachine() }
+  await group.start(1, options)
+  await t.rejects(group.start(2, options), usedBefore)
 })
 
-t.test('members that share a state machine warn once', async (t) => {
-  const { group, warnings } = setUp(t)
-  const stateMachine = new SumMachine()
-  for (const id of [1, 2]) await group.start(id, { bootstrap: [1, 2], stateMachine })
-  const { raft } = await group.leader()
-  for (const _ of [1, 2]) await raft.apply({ add: 5 })
-  await group.until(() => stateMachine.calls === 4)
-  t.match(warnings, [/stateMachine: .*twice/])
-  t.equal(warnings.length, 1)
+t.test('an async apply is rejected', async (t) => {
+  const stateMachine = Object.assign(new SumMachine(), { async apply() {} }) as never
+  await t.rejects(setUp(t).group.start(1, { stateMachine }), { code: 'ERR_SKEIN_INVALID_OPTION', message: /apply.*synchronous/ })
 })
 
 t.test("a storage serves a restart of its own node, and warns of another node's", async (t) => {

@@ -164,7 +164,7 @@ function transportRow(method: keyof RaftTransport, outcomes: Outcomes): Row {
 export const machineRows: readonly Row[] = [
   raftRow('StateMachine.codec.encode', { ...synchronous, ...badResult('fails') }),
   raftRow('StateMachine.codec.decode', synchronous),
-  raftRow('StateMachine.apply', { ...whenAsync('warns'), ...whenThrowing('fails'), never: 'stalls' }),
+  raftRow('StateMachine.apply', { ...whenAsync('warns'), ...whenThrowing('fails'), async: 'fails', never: 'stalls' }),
   raftRow('StateMachine.snapshot', { ...awaited, ...badResult('fails') }),
   raftRow('StateMachine.restore', { ...awaited, never: 'stalls' }),
   replicateRow('Codec.encode', { ...synchronous, ...badResult('fails') }),
