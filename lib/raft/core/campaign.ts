@@ -60,8 +60,12 @@ export function campaign(raft: Server, kind: CampaignKind): void {
  * without waiting for an election timeout. Any later configuration would need this peer's acknowledgement, so it would be in this
  * log. Undefined while committed entries are unapplied, because they may add voters.
  */
-export function votesAlone({ id, tracker, log }: Pick<Server, 'id' | 'tracker' | 'log'>): boolean | undefined {
-  if (log.applied < log.committed) return undefined
+export function votesAlone(raft: Pick<Server, 'id' | 'tracker' | 'log'>): boolean | undefined {
+  return raft.log.applied < raft.log.committed ? undefined : isLastVoter(raft)
+}
+
+/** See `RawNode.isLastVoter`. */
+export function isLastVoter({ id, tracker, log }: Pick<Server, 'id' | 'tracker' | 'log'>): boolean {
   const voters = tracker.voters.ids()
   if (voters.length !== 1 || voters[0] !== id) return false
   return !log.some(Math.max(log.applied + 1, log.firstIndex()), log.lastIndex() + 1, isConfChange)

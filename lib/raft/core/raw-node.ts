@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import { rejectAsync, warnProcess } from '../../base/user-code.js'
-import { votesAlone } from './campaign.js'
+import { isLastVoter, votesAlone } from './campaign.js'
 import { encodeConfChange } from './conf-change.js'
 import { entriesSizeBytes } from './entries.js'
 import { ErrStepLocalMsg, ErrStepPeerNotFound } from './errors.js'
@@ -103,6 +103,11 @@ export class RawNode {
    */
   votesAlone(): boolean | undefined {
     return votesAlone(this.raft)
+  }
+
+  /** Whether this peer is the only voter, and nothing in its log changes that. No other member can then be elected. @internal */
+  isLastVoter(): boolean {
+    return isLastVoter(this.raft)
   }
 
   /**

@@ -87,15 +87,30 @@ t.test('a later member stops if its bootstrap list has the length of the real on
   t.match(await raft.ended, { code: 'ERR_SKEIN_INVALID_OPTION', message: /without bootstrap/, detail: { option: 'bootstrap' } })
 })
 
-t.test('a member that has bootstrapped a group of its own warns when another leader adds it', async (t) => {
-  const { group, warnings } = setUp(t)
+t.test('a member that has bootstrapped a group of its own stops when another leader adds it', async (t) => {
+  const { group } = setUp(t)
   const leader = await group.found(1)
   const { raft } = await group.start(2, { bootstrap: [2] })
   await group.until(() => raft.status().role === 'leader')
   await leader.raft.addLearner(2)
-  await group.until(() => raft.metrics().framesReceived > 2)
-  t.match(warnings, [/^Raft member 2: member 1 also leads term 2.*bootstrap/])
-  t.equal(warnings.length, 1)
+  t.match(await raft.ended, { code: 'ERR_SKEIN_INVALID_OPTION', message: /without bootstrap/, detail: { option: 'bootstrap' } })
+  await t.resolves(leader.raft.apply({ add: 1 }))
+})
+
+t.test('without bootstrap, such a member keeps its own data and refuses the other leader', async (t) => {
+  const { group, warnings } = setUp(t)
+  const leader = await group.found(1)
+  const dir = t.testdir()
+  const first = await group.start(2, { bootstrap: [2], dir })
+  await group.until(() => first.raft.status().role === 'leader')
+  await first.raft.apply({ add: 5 })
+  await first.raft.stop()
+  const { raft, machine } = await group.start(2, { dir })
+  await leader.raft.apply({ add: 1 })
+  await leader.raft.addLearner(2)
+  await group.until(() => warnings.length > 0)
+  t.match(warnings, [/^Raft member 2: member 1 also leads.*bootstrap/])
+  t.equal(await raft.read(() => machine.sum), 5)
 })
 
 t.test('frames of another cluster, or with an id as a text, warn once', async (t) => {

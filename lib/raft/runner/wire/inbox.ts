@@ -16,6 +16,9 @@ export interface InboxOptions {
   readonly clusterId: string
   /** The log's directory, for corruption errors. */
   readonly dir: string
+  /** See `RaftRunnerOptions`. A cluster's managers, which lack it, have a random `clusterId` instead. */
+  readonly marksNewMembers?: boolean
+  readonly bootstrap?: unknown
 }
 
 /**
@@ -27,6 +30,8 @@ export class Inbox {
   readonly #node: RawNode
   readonly #head: Uint8Array
   readonly #dir: string
+  readonly #mayMeetRival: boolean
+  readonly #hasBootstrap: boolean
   #hadWrongArguments = false
   #hadRival = false
   framesReceived = 0
@@ -36,11 +41,13 @@ export class Inbox {
   framesOfOtherVersion = 0
   messagesDropped = 0
 
-  constructor({ id, clusterId, dir }: InboxOptions, node: RawNode) {
+  constructor({ id, clusterId, dir, marksNewMembers = false, bootstrap }: InboxOptions, node: RawNode) {
     this.#id = id
     this.#node = node
     this.#head = frameHead(clusterId)
     this.#dir = dir
+    this.#mayMeetRival = marksNewMembers
+    this.#hasBootstrap = bootstrap !== undefined
   }
 
   /** Entries are views of their frame, and the app's transport may reuse its buffer. Wrong arguments are dropped later. */
@@ -120,7 +127,7 @@ export class Inbox {
     if (this.#hadRival) return
     this.#hadRival = true
     warnProcess(
-      `Raft member ${this.#id}: member ${rival} also leads term ${term}, so they are two groups with different data. ` +
+      `Raft member ${this.#id}: member ${rival} also leads, in term ${term}, so they are two groups with different data. ` +
         'Only the first members get bootstrap, all with the same list',
     )
   }
@@ -128,7 +135,15 @@ export class Inbox {
   /** False for a message that no peer of a healthy group could send, however delayed. */
   #isPossible({ type, from, term, index, commit, reject, entries }: Message): boolean {
     const { term: ours, lead } = this.#node.basicStatus()
-    if (lead === this.#id && term === ours && (type === 'MsgApp' || type === 'MsgHeartbeat')) this.#warnOfRival(from, term)
+    const isOfNewLeader = from !== lead && term >= ours && (type === 'MsgApp' || type === 'MsgHeartbeat' || type === 'MsgSnap')
+    // In our term, a member that has not been elected yet may still hear of the leader that has just left the group to it.
+    const isSurelyRival = term > ours || lead === this.#id
+    if (isOfNewLeader && this.#mayMeetRival && this.#node.isLastVoter()) {
+      if (isSurelyRival && this.#hasBootstrap) throw otherBootstrapError(this.#id)
+      if (isSurelyRival) this.#warnOfRival(from, term)
+      return false
+    }
+    if (isOfNewLeader && lead === this.#id && term === ours) this.#warnOfRival(from, term)
     if (term > ours + leapMax || (type === 'MsgProp' && entries.length === 0)) return false
     const last = this.#node.lastIndex()
     // A follower cannot acknowledge entries beyond the end of our log.
