@@ -28,7 +28,6 @@ export class AppCode<C, R> implements CommandMachine<R> {
   readonly #use: MachineUse
   /** The exception that has stopped this member. */
   #failure: { readonly name: string; readonly error: unknown } | undefined
-  #isStateMissing = false
   #abandonRestore: (() => void) | undefined
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -63,8 +62,6 @@ export class AppCode<C, R> implements CommandMachine<R> {
   }
 
   snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
-    // The app's `restore` did not read the last snapshot. A new snapshot would replace the only one that has the state.
-    if (this.#isStateMissing) throw this.#rejection('restore', unreadSnapshot)
     return captureSnapshot(this.#machine)
   }
 
@@ -77,13 +74,13 @@ export class AppCode<C, R> implements CommandMachine<R> {
     }
     try {
       const restored = Promise.race([restoreFrom(chunks, (all) => this.#machine.restore(all)), abandoned.promise])
-      this.#isStateMissing = (await warnIfSlow(name, restored, this.#member.clock, (text) => this.#warn(text))) === 'unread'
+      const outcome = await warnIfSlow(name, restored, this.#member.clock, (text) => this.#warn(text))
+      if (outcome === 'unread') throw this.#rejection('restore', unreadSnapshot)
     } catch (error) {
       throw this.#stoppedBy(name, error)
     } finally {
       this.#abandonRestore = undefined
     }
-    if (this.#isStateMissing) this.#warn(unreadSnapshot)
   }
 
   /** Waits for the member's stop, which a `restore` that hangs must not block. */

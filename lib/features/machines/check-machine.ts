@@ -69,5 +69,9 @@ export function checkCodec(option: string, value: unknown): Codec<unknown> {
     throw invalidOption(option, `${option}: expected an object with codec: { encode, decode }`, undefined)
   if (types.isAsyncFunction(codec.encode) || types.isAsyncFunction(codec.decode))
     throw invalidOption(option, `${option}: its codec is async; make it synchronous`, undefined)
+  // Any other text may be the release of a library whose object serves as the codec.
+  const { version }: { readonly version?: unknown } = codec
+  if (typeof version === 'string' && /^[1-9]\d*$/.test(version))
+    throw invalidOption(option, `${option}: codec.version: expected the number ${version}, got it as text`, version)
   return codec as Codec<unknown>
 }

@@ -91,8 +91,6 @@ export class MachineCopy {
   #diverged: MachineCopyState['diverged']
   /** The first difference since the last `restore`. */
   #difference: SkeinError | undefined
-  /** Set if `restore` has ignored a checkpoint with commands. A snapshot of this copy would then lose them for good. */
-  #missingState: SkeinError | undefined
   /** When each kind of error was last logged. */
   readonly #loggedMs = new Map<string, number>()
 
@@ -124,7 +122,7 @@ export class MachineCopy {
   get fault(): string | undefined {
     const step = this.#source && this.#nextStep(this.#source)
     if (step?.type === 'wait') return this.#checkpointFailure ?? this.#difference?.message
-    return (step?.type === 'halt' ? this.#haltError(step) : (this.#missingState ?? this.#difference))?.message
+    return (step?.type === 'halt' ? this.#haltError(step) : this.#difference)?.message
   }
 
   /** True if this replica's code has the version that currently applies the machine's commands. */
@@ -336,10 +334,10 @@ export class MachineCopy {
     try {
       const pieces = source.view().machines.pieces(this.name, checkpoint)
       const { results, isUnread } = await restoreSnapshot(this.machine, pieces, this.#clock, checkpoint.version)
-      const unread = isUnread ? machineFailed(this.name, 'restore', unreadSnapshot) : undefined
-      if (unread !== undefined) this.#log('unread', unread)
       // `record.id` is the log index at which the machine was created, so a later checkpoint includes commands.
-      this.#missingState = checkpoint.index > record.id ? unread : undefined
+      if (isUnread && checkpoint.index > record.id)
+        throw new Error('it returned without reading its snapshot; read the chunks with `for await`')
+      if (isUnread) this.#log('unread', machineFailed(this.name, 'restore', unreadSnapshot))
       this.#results = results
       this.#digests = new MachineDigests(checkpoint.index)
       this.#position = { id: record.id, index: checkpoint.index }
@@ -357,7 +355,6 @@ export class MachineCopy {
     const source = this.#source
     const record = source?.view().machines.get(this.name)
     if (source === undefined || record === undefined) throw this.#stoppedError()
-    if (this.#missingState !== undefined) throw this.#missingState
     // A new object gets no position here. It restores the first checkpoint, which another leader may write from another state.
     const index = this.#position?.index ?? record.id
     this.#runningMethod = 'snapshot'

@@ -216,37 +216,29 @@ t.test('a loader that asks for its own key fails, and other callers still share 
   t.same(await Promise.all([1, 2].map(() => cache.getOrSet('d', () => pass(3_000).then(() => ++loads)))), [1, 1])
 })
 
-t.test('a restore that reads nothing is reported, and the snapshot survives it', async (t) => {
+t.test('a restore that reads nothing stops its replica, and the snapshot survives it', async (t) => {
   const careless = () => ({ ...counter(), async restore() {} })
+  const unread = { code: 'ERR_SKEIN_MACHINE_FAILED', message: /returned without reading its snapshot/ }
   await t.test('skein/raft', async (t) => {
-    const [fixture, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
-    // Three starts on the same files each apply one command, and try a snapshot. The careless one counts from 0, and must not
-    // overwrite the good snapshot.
-    for (const stateMachine of [counter(), careless(), counter()]) {
-      const raft = await startRaft(fixture, { files, stateMachine })
-      results.push(
-        await raft.apply({}),
-        await raft.snapshot().then(
-          () => 'taken',
-          () => 'refused',
-        ),
-      )
-      await raft.stop()
-    }
-    t.same(results, [1, 'taken', 1, 'refused', 3, 'taken'])
-    t.match(fixture.output(), /restore returned without reading/)
+    const [fixture, files] = [setUp(t), new MemoryFiles()]
+    const first = await startRaft(fixture, { files })
+    await first.apply({})
+    await first.snapshot()
+    await first.stop()
+    await t.rejects(startRaft(fixture, { files, stateMachine: careless() }), unread)
+    t.equal(await (await startRaft(fixture, { files })).apply({}), 2)
   })
   await t.test('replicate', async (t) => {
-    const [{ output, logger }, dir, results] = [setUp(t), freshDir(t), [] as unknown[]]
-    for (const machine of [careless(), careless(), counter()]) {
-      const peer = await startPeer(t, { dir, logger })
+    const [{ logger }, dir] = [setUp(t), freshDir(t)]
+    const countWith = async (machine: ReturnType<typeof careless | typeof counter>) => {
+      await using peer = await startPeer(t, { dir, logger })
       const handle = await peer.replicate('count', { ...machine, apply: () => void machine.state.count++ })
       await handle.propose({})
-      results.push(await handle.query({}))
-      await peer.stop()
+      return await handle.query({})
     }
-    t.same(results, [1, 1, 3])
-    t.match(output(), /restore returned without reading/)
+    t.equal(await countWith(careless()), 1, 'the initial state has no commands to lose')
+    await t.rejects(countWith(careless()), unread)
+    t.equal(await countWith(counter()), 2)
   })
 })
 

@@ -177,7 +177,8 @@ t.test('a first version takes over the state of code without one', async (t) => 
 })
 
 t.test('a version that is not a whole number from 1 is ignored, with one warning for each process', async (t) => {
-  for (const version of ['1.2.3', '2', 0, 1.5]) {
+  await t.rejects(createPeer({ machines: { till: new Till({ version: '2', fee: 0 }) } }), /expected the number 2/)
+  for (const version of ['1.2.3', 0, 1.5]) {
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
     const till = new Till({ version, fee: 0 })
