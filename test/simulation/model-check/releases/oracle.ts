@@ -86,7 +86,8 @@ export class Oracle {
     const isMigrated = this.#migration === 'pre-deploy' || this.#job('migrate', task, from)
     const { replicas } = this
     if (isMigrated) this.replicas = files.replicas
-    const hasSucceeded = isMigrated && this.#rollOut(task, from)
+    const isOnlyScale = this.#isPaused && isSame(this.untried, task) && replicas === 0 && files.replicas > 0
+    const hasSucceeded = isMigrated && !isOnlyScale && this.#rollOut(task, from)
     // An automatic rollback restores the whole spec.
     if (!hasSucceeded && this.web !== undefined) this.replicas = replicas
     if (hasSucceeded) for (const path of files.rules) this.protectedPaths.add(path)
@@ -115,7 +116,9 @@ export class Oracle {
   rollBackService(target: Release): boolean {
     const left = this.web
     if (!this.#rollOut({ version: target.version, password: this.password }, target)) return false
-    for (const each of this.releases) each.isUndone ||= isSame(left, each)
+    // A failed newest release succeeds if its own version works after all. Only a return to a good one rejects another.
+    if (target.hasSucceeded) for (const each of this.releases) each.isUndone ||= isSame(left, each)
+    else if (target === this.releases.at(-1) && target.password === this.password) target.hasSucceeded = true
     return true
   }
 

@@ -55,7 +55,8 @@ export const steps: Readonly<Record<string, Step>> = {
   /** Removes the cause of every failed migration, and deploys the same files again. */
   'repair and deploy': {
     weight: 2,
-    isPossible: (o) => hasHistory(o) && mayFail(o),
+    // Whether a deploy repeats the finished command of a version that has never worked is not specified.
+    isPossible: (o) => hasHistory(o) && mayFail(o) && (o.oracle.web !== undefined || !crashes(o.files.version)),
     take(o) {
       o.setBroken([])
       return o.deploy(o.edit({ version: o.files.version }))
