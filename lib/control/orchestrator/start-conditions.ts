@@ -11,6 +11,7 @@ import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { haveSameTemplate } from '../../model/spec/spec-settings.js'
 import { marksOf, type Release } from '../../model/stacks/release.js'
+import { nextStep, writtenBy } from '../../model/stacks/release-run.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isUnderWay, restoresGood } from '../../model/tasks/rollout.js'
@@ -206,7 +207,10 @@ function dependencyGate(
   // So has a scheduled job that has passed this gate before.
   const hasRun = isProven(waiting) || (isScheduled(waiting.spec) && waiting.hasPassed)
   if (isUpdated && hasRun && view.runningOfService(other.id).size > 0) return open
-  if (isScheduled(waiting.spec) && !waiting.hasPassed && lacksPreDeploy(view, waiting, other))
+  const isUntried = isScheduled(waiting.spec) && !waiting.hasPassed
+  // The dependency is updated first, and would let a version pass whose own migration has never run.
+  if (isUntried && awaitsItsUpdate(view, waiting)) return { state: 'wait', reason: 'waits for the release that updates it' }
+  if (isUntried && lacksPreDeploy(view, waiting, other))
     return {
       state: 'wait',
       reason: `waits for the pre-deploy task of ${name}, which was deployed without replicas`,
@@ -215,6 +219,11 @@ function dependencyGate(
   const gate = other.rollout?.awaitsMember ? open : conditionGate(view, other, condition, seen)
   const isUndone = gate.state !== 'failed' && wasRolledBackDuring(other, waiting)
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
+}
+
+function awaitsItsUpdate(view: StoreView, service: Service): boolean {
+  const run = releaseWriting(view, service)?.run
+  return run !== undefined && nextStep(run) !== undefined && !writtenBy(run, 'write').has(service.spec.name)
 }
 
 /**

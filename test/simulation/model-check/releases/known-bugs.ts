@@ -30,6 +30,9 @@ export const knownBugs: Readonly<Record<string, string>> = {
   'a scale of a paused first version ends': 'pre-deploy,deploy crash,deploy bad migration,scale to zero,scale up',
   'a scheduled job never runs a version whose migration was skipped':
     'pre-deploy,seed on-failure,cron,deploy bad migration,scale to zero,deploy,repair,rollback,deploy bad migration,deploy without seed,rollback,rollback,deploy at zero,rollback',
+  'a scale does not repeat a finished pre-deploy command': 'pre-deploy,deploy crash,scale to zero,scale up',
+  'a scheduled job whose migration has failed does not run during a rollback':
+    'cron,deploy,deploy rule,deploy detached,deploy crash,scale to zero,rollback as planned,delete data,stale rollback after deploy,rotate password,rollback',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

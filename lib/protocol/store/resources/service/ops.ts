@@ -87,9 +87,12 @@ export const serviceOps = {
     const was = serviceOf(draft, id)
     const specVersion = was.specVersion + 1
     const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
+    const isPreDeployed =
+      tasks === 'failed' && was.preDeployedVersion === was.specVersion && supports(draft.tables.cluster, 'releaseMarks')
     const record: Service = {
       ...was,
       ...inheritedImageVolumes(was, specVersion),
+      ...(isPreDeployed && { preDeployedVersion: specVersion }),
       specVersion,
       restartedVersion,
       updatedAtMs: draft.atMs,
