@@ -41,6 +41,13 @@ export const reasonsByCode: { readonly [Code in CodeWithReason]: Reasons<Code> }
       'no',
       'The change would take a service below `availability.minRunning`, or leave clustered software without a majority.',
     ],
+    stranded: ['no', 'A drain or a change of labels would stop a task that no other node can run. `force` allows that.'],
+    'data-left': [
+      'no',
+      'A drain, a move or a change of labels would start a task on another node without its files. `force` allows that.',
+    ],
+    'no-capacity': ['no', 'A `start-first` update would stop the service, because no node has capacity for a second task.'],
+    'variable-unset': ['no', 'The variable `name` is not set, which would empty a value that a running service has.'],
     'node-active': ['no', 'The node is still running, or is the leader.'],
     'node-unavailable': ['no', 'The node is down, or accepts no connections.'],
     'node-not-removed': ['no', 'The peer has stopped, but its node may still be listed. Remove the node.'],

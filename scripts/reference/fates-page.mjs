@@ -60,7 +60,7 @@ These tables say what each operation does to each kind of storage. skein decides
 | retired | It is kept for [a limited time](limits.md#history-and-tools), and can be [restored](../guides/task-data.md#restore-a-retired-volume). |
 | erased | It is deleted. |
 
-A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A container's own file system is erased, unless Compose mode [reuses the container](../guides/compose-mode.md#container-reuse).`
+A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A drain after which a task waits, or lacks the files of a volume or a host path, needs \`--force\`. A container's own file system is erased, unless Compose mode [reuses the container](../guides/compose-mode.md#container-reuse).`
 
 export function fatesPage(complain) {
   const described = Object.values(sections).flatMap(Object.keys)

@@ -28,19 +28,19 @@ export function* planEnforcement(view: StoreView): Generator<PlanStep, void> {
     const unstarted = movableFromStalled(view, node).map(({ handle }) => handle)
     if (unstarted.length > 0) yield { ops: [{ op: 'tasks.desire', tasks: unstarted, desired: 'shutdown' }], wakeAtMs: undefined }
     if (node.state !== 'ready' || node.availability !== 'active') continue
-    if (needsNoEviction(view, node, specOf)) {
-      yield emptyStep
-      continue
-    }
-    const out = tasksToEvict(view, node, specOf)
-    // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
-    const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
-    const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)
-    const ops: Op[] = []
-    if (updates.length > 0) ops.push({ op: 'tasks.observe', updates })
-    if (stopped.length > 0) ops.push({ op: 'tasks.desire', tasks: stopped, desired: 'shutdown' })
-    yield { ops, wakeAtMs: undefined }
+    yield needsNoEviction(view, node, specOf) ? emptyStep : { ops: enforcementOps(view, node, specOf), wakeAtMs: undefined }
   }
+}
+
+export function enforcementOps(view: StoreView, node: Node, specOf = specReader(view)): readonly Op[] {
+  const out = tasksToEvict(view, node, specOf)
+  // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
+  const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
+  const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)
+  const ops: Op[] = []
+  if (updates.length > 0) ops.push({ op: 'tasks.observe', updates })
+  if (stopped.length > 0) ops.push({ op: 'tasks.desire', tasks: stopped, desired: 'shutdown' })
+  return ops
 }
 
 /** True if no task has to leave the node. This is the usual case, and counts suffice to establish it. */

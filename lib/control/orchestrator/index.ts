@@ -31,7 +31,7 @@ export { type ArrivingTask, arrivalOps, arrivalsOf } from './rollout/arrivals.js
 export type { CanaryTraffic, TrafficOf } from './rollout/canary-decision.js'
 export { skipsRestoredRun } from './rollout/completed-runs.js'
 export { drainOps, rejectDrainOverBudget, rejectUpdateOverBudget } from './rollout/drain.js'
-export { dryRun, dryRunDrain } from './rollout/dry-run.js'
+export { type DryRunOptions, dryRun, dryRunDrain, type EvictedService } from './rollout/dry-run.js'
 export { policyOf } from './rollout/policy.js'
 export { opsAfterProbe, type PortProbe, portProbeOf } from './rollout/port-probe.js'
 export { withPresentSecrets } from './rollout/present-secrets.js'

@@ -95,7 +95,7 @@ function affectedOf(view: StoreView, service: Service, operation: DataOperation,
       const message =
         fate === 'waits' && isIdleJob ? idleJobMessage(location, node.name) : dataOutcomeMessage(location, fate, node.name)
       const text = `${spec.name}.${slot}: ${message}`
-      const unsure = data && (fate === 'retired' || wasEmpty(view, location)) ? { unsure: { node, volume: data.source } } : {}
+      const unsure = data && (fate === 'retired' || mayBeEmpty(view, location)) ? { unsure: { node, volume: data.source } } : {}
       return [{ fate: { ...fields, ...(data && { volume: unscopedData(data.name) }), text }, location, ...unsure }]
     })
   })
@@ -109,6 +109,12 @@ export function notableLocationsOf(
   declared?: readonly string[] | 'unknown',
 ): readonly StorageLocation[] {
   return locationsOfSlot(view, task, declared).filter((location) => isReported(location) && !isSkipped(service, location.target))
+}
+
+/** Also true for a new volume that has not been inspected yet. */
+function mayBeEmpty(view: StoreView, { data }: StorageLocation): boolean {
+  const { automatic } = view.volume(data?.name ?? '') ?? {}
+  return automatic !== undefined && automatic.isEmpty !== false
 }
 
 /** True if the last inspection found nothing in the location's volume. */

@@ -95,6 +95,13 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
           })
         }
         rejectBusy(view(), [name])
+        // The removal of a stack or a namespace means all of its data.
+        const isWanted = force || context.deploy !== undefined || view().namespace(context.namespace)?.isPurging
+        if (!isWanted && volume.node === undefined && volume.copies.length > 1) {
+          const where = volume.copies.map(({ nodeName }) => nodeName).sort()
+          const message = `${where.join(', ')} each have a ${describeData(name)} with data of its own; --force (force) deletes all of them; nothing was changed`
+          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: inputName, candidates: where })
+        }
         const isReached = !(await isLost(deps, volume))
         // Check now whether a later deploy has superseded this stack removal. The final write would be rejected, but by then the
         // data would be gone.

@@ -8,6 +8,7 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { notifyListener } from '../../base/user-code.js'
 import type { ClientCalls } from '../../control/client/calls.js'
+import { forcing } from '../../control/client/drain.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { undoHint } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
@@ -36,7 +37,10 @@ export function transfersOver(calls: ClientCalls): VolumeTransfers {
   const archives = async () =>
     (await import('./volume-archives.js')).archivesOver(calls, (transfer, o) => awaitTransfer(calls, transfer, o))
   return {
-    move: (name, node, o) => begin('volumes.move', o, [], (head) => call('volumes.move', { name, node }, head)),
+    move: (name, node, o) =>
+      begin('volumes.move', o, ['force'], (head) =>
+        forcing({ name, node, force: o?.force }, (params) => call('volumes.move', params, head)),
+      ),
     moveBack: (name, o) => begin('volumes.moveBack', o, [], (head) => call('volumes.moveBack', { name }, head)),
     async cancel(name, o) {
       const endMs = calls.clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)

@@ -51,7 +51,7 @@ async function checkIdleServices(client: Client, removal: ServerRemoval): Promis
 
 /** Evaluates the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
 export async function checkDrain(client: Client, { target, node }: LeavingServer, { leavers, force }: ServerRemoval) {
-  const result = { blockers: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
+  const result = { blockers: [] as unknown[], notes: [] as string[], services: [] as string[], hasData: false }
   if (node === undefined || node.state === 'down') return result
   const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
     if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
@@ -61,13 +61,16 @@ export async function checkDrain(client: Client, { target, node }: LeavingServer
   for (const plan of plans) {
     const [name, { unplaced, steps }] = [qualifiedName(plan, plan.name), plan]
     result.services.push(name)
-    // What the drain does to each of the service's volumes. A `database` lies in an image's own VOLUME, and moves with the drain.
-    const data = plan.data ?? []
-    const hasDatabase = data.some(({ kind }) => kind === 'database')
-    result.hasDatabase ||= hasDatabase
-    result.notes.push(...linesOfFates(data.filter(({ fate }) => fate !== 'waits')))
+    // Data in an image's own VOLUME, such as a `database`, moves with the drain. `removalBlockers` covers named volumes.
+    const { data = [], refusal } = plan
+    const isLeft = refusal?.reason === 'data-left'
+    const hasData = data.some(({ kind }) => kind === 'database') || (isLeft && refusal.isMovable)
+    result.hasData ||= hasData
+    result.notes.push(...linesOfFates(data.filter(({ fate, kind }) => fate !== 'waits' && !(hasData && kind === 'image'))))
+    if (isLeft && !refusal.isMovable && !force)
+      result.blockers.push(serverError(target, 'data', `${refusal.text}; copy them to a named volume, or add --force`))
     // Its task waits only until its volume has moved.
-    if (hasDatabase) continue
+    if (hasData) continue
     if (unplaced !== undefined) {
       const message = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
       if (force) result.notes.push(`STRAND: ${message}`)

@@ -185,15 +185,16 @@ async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerR
   const { target, node } = leaver
   if (node === undefined || node.state === 'down') return
   // The tasks of the server before may have used up the capacity.
-  const { blockers, services, hasDatabase } = await checkDrain(client, leaver, removal)
+  const { blockers, services, hasData } = await checkDrain(client, leaver, removal)
   if (blockers.length > 0) throw blockers[0]
   const list = async () => (await client.namespace(allNamespaces).services.list()).items
   const before = await list()
-  // A database in an image's own VOLUME must move with its task.
+  // Data in an image's own VOLUME must move with its task.
   const { drain } = await client.nodes.drain(node.id, {
     wait: true,
     signal: o.signal,
-    ...(hasDatabase && { moveVolumes: true, onWarning: (text) => reportProgress(o, `${target}: ${text}`) }),
+    force: removal.force,
+    ...(hasData && { moveVolumes: true, onWarning: (text) => reportProgress(o, `${target}: ${text}`) }),
   })
   for (const task of drain?.stopped ?? []) reportProgress(o, `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {

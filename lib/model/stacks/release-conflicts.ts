@@ -56,22 +56,34 @@ function mayConflict({ routes, published, bound }: ServiceClaims, { spec, ports 
   return [...published, ...bound].some(({ port }) => ports.some((each) => each.published === port || each.target === port))
 }
 
-/** One warning for each volume that the stack defines and another stack mounts. An `external` volume has no stack label. */
-export function sharedVolumeWarnings(
+/**
+ * Checks the volumes that the stack defines, and that another stack defines too. An `external` volume has no stack label. Returns
+ * a warning for each that the stack only reads, already writes, or may share.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the stack would begin to write to one
+ */
+export function admitSharedVolumes(
   stack: string,
   specs: readonly ServiceSpec[],
   existing: readonly Existing[],
+  { mayShare }: { readonly mayShare: boolean },
 ): readonly string[] {
-  const definedBy = (owner: string | undefined, { task }: ServiceSpec): readonly string[] =>
-    task.mounts?.flatMap((mount) => (mount.type === 'volume' && mount.labels?.[stackLabel] === owner && mount.source) || []) ?? []
-  const own = new Set(specs.flatMap((spec) => definedBy(stack, spec)).filter((name) => !dependsOnService(name)))
+  const definedBy = (owner: string | undefined, { task }: ServiceSpec) =>
+    task.mounts?.flatMap((mount) => (mount.type === 'volume' && mount.labels?.[stackLabel] === owner ? mount : [])) ?? []
+  const writes = (spec: ServiceSpec, volume: string): boolean =>
+    spec.task.mounts?.some((mount) => mount.type === 'volume' && mount.source === volume && !mount.readOnly) === true
+  const own = new Set(specs.flatMap((spec) => definedBy(stack, spec).flatMap(({ source }) => source ?? [])))
   return [...own].flatMap((volume) => {
     const users = existing.flatMap(({ spec }) => {
       const other = spec.labels?.[stackLabel] ?? stack
-      return other !== stack && !isOneOff(spec) && definedBy(other, spec).includes(volume) ? `${spec.name} of stack ${other}` : []
+      const isUser = other !== stack && !isOneOff(spec) && definedBy(other, spec).some(({ source }) => source === volume)
+      return isUser ? `${spec.name} of stack ${other}` : []
     })
-    const hint = 'remove its `name` to give each stack its own volume, or declare it `external` to share it on purpose'
-    return users.length === 0 ? [] : `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${hint}`
+    if (users.length === 0 || dependsOnService(volume)) return []
+    const hint = 'give it a `name` that no other stack uses, or declare it `external` to share it on purpose'
+    const message = `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${hint}`
+    const isWriter = existing.some(({ spec }) => spec.labels?.[stackLabel] === stack && writes(spec, volume))
+    if (mayShare || isWriter || !specs.some((spec) => writes(spec, volume))) return message
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${message}; nothing was changed`, { what: 'volume', reason: 'in-use' })
   })
 }
 

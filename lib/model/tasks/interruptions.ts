@@ -1,7 +1,7 @@
 /** Finds the start-first updates that interrupt their service after all, because no node has capacity for a second task. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { isSkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'
 import { restartsInPlace } from '../stacks/container-reuse.js'
@@ -18,10 +18,15 @@ interface Update {
   readonly spec: ServiceSpec
 }
 
-/** Returns no warnings if the cluster cannot provide a plan, because that must not fail the update. */
-export async function interruptionWarnings(
+/**
+ * Refuses an update whose spec asks for start-first, and warns of one that has it by default. Does neither if the cluster cannot
+ * provide a plan, because that must not fail the update.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export async function admitInterruptions(
   updates: readonly Update[],
   plan: (specs: readonly ServiceSpec[]) => Promise<readonly ServicePlan[]>,
+  { isRollback = false } = {},
 ): Promise<readonly string[]> {
   const specs = updates.filter(mayLackCapacity).map(({ spec }) => spec)
   if (specs.length === 0) return []
@@ -30,12 +35,25 @@ export async function interruptionWarnings(
     return []
   })
   // `leastRunning` is the fewest replicas that run at any moment of the planned update.
-  return plans
+  const names = plans
     .filter(({ leastRunning, steps }) => leastRunning === 0 && steps.some(({ order }) => order === 'stop-first'))
-    .map(
-      ({ name }) =>
-        `${name} is down during this update: no node has capacity for a second task, so its only task stops before the new one is prepared; free some capacity, set minRunning to 1 (--min-running, x-skein-min-running) to wait for it, or accept this with the order stop-first`,
-    )
+    .map(({ name }) => name)
+  const advice =
+    'free some capacity, set minRunning to 1 (--min-running, x-skein-min-running) to wait for it, or accept this with the order stop-first'
+  // A rollback ends an incident, and its specs cannot be edited.
+  const refused = isRollback ? undefined : specs.find((spec) => asksForStartFirst(spec) && names.includes(spec.name))
+  if (refused !== undefined) {
+    const message = `${refused.name} asks for start-first, but no node has capacity for a second task, so it would be down during this update; ${advice}; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'update.order', reason: 'no-capacity', name: refused.name })
+  }
+  return names.map(
+    (name) =>
+      `${name} is down during this update: no node has capacity for a second task, so its only task stops before the new one is prepared; ${advice}`,
+  )
+}
+
+export function asksForStartFirst({ update }: ServiceSpec): boolean {
+  return update?.order === 'start-first'
 }
 
 /** A cheap pre-check, because a plan copies the leader's tables. A namespace counts because it may add default reservations. */

@@ -37,6 +37,18 @@ export interface DrainedService extends Pick<ServicePlan, 'name' | 'steps' | 'is
   readonly namespace?: string
   /** The data that the drain leaves behind, or for which a task then waits. Absent if there is none. */
   readonly data?: readonly DataFate[]
+  /** Why the drain is refused without `force`. Absent if this service does not stand in its way. */
+  readonly refusal?: DrainRefusal
+}
+
+/** How a service would suffer if its tasks had to leave a node. */
+export interface DrainRefusal {
+  /** `stranded`: no other node can run a task. `data-left`: a task would start elsewhere without its files. */
+  readonly reason: 'stranded' | 'data-left'
+  /** A sentence that names the service. */
+  readonly text: string
+  /** True if `moveVolumes` may avoid it. */
+  readonly isMovable: boolean
 }
 
 /** A change to one field of a spec. The values of environment variables are left out, because they may be secret. */

@@ -36,7 +36,7 @@ export async function applyRestartOptions(
     const node = await nodes.get(id)
     ignored.push(...describeIgnoredOptions(options, node))
     const labels = missingLabels(options.labels, node)
-    if (Object.keys(labels).length > 0) await nodes.label(id, labels)
+    if (Object.keys(labels).length > 0) await nodes.label(id, labels, { force: true })
   } catch (error) {
     // Labels decide where tasks and their secrets go, so a worker's key, which may be stolen, cannot set them.
     const isWorker = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')

@@ -127,7 +127,7 @@ export interface Nodes {
   /**
    * Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_PRECONDITION (a service would fall below
-   *   `availability.minRunning`, or a volume move failed), ERR_SKEIN_NOT_CONVERGED (with `wait`, a task did not exit in time),
+   *   `availability.minRunning`, a volume move failed, or a task would be stranded or lose its files), ERR_SKEIN_NOT_CONVERGED (with `wait`, a task did not exit in time),
    *   and the common errors listed under `Call`
    * @example
    * await cluster.nodes.drain('h2', { wait: true })
@@ -137,7 +137,7 @@ export interface Nodes {
   drain(ref: string, o?: DrainCall): Promise<Node>
   /**
    * Previews where `drain` would move the node's tasks, and which tasks no other node can take. Changes nothing.
-   * @throws ERR_SKEIN_PRECONDITION if the drain would be refused
+   * @throws ERR_SKEIN_PRECONDITION if not even `force` would allow the drain
    */
   planDrain(ref: string, o?: Call): Promise<readonly DrainedService[]>
   /** Assigns the node no new tasks. Running tasks stay. */
@@ -149,9 +149,14 @@ export interface Nodes {
   activate(ref: string, o?: Call): Promise<Node>
   /**
    * Sets labels; null removes a label.
-   * @throws ERR_SKEIN_TOO_LARGE (over 64 KiB, or over 8 MiB of data for all nodes together)
+   * @throws ERR_SKEIN_TOO_LARGE (over 64 KiB, or over 8 MiB of data for all nodes together), ERR_SKEIN_PRECONDITION (without
+   *   `force`, a task that has to leave the node would be stranded or lose its files)
    */
-  label(ref: string, labels: Readonly<Record<string, string | null>>, o?: Call): Promise<Node>
+  label(
+    ref: string,
+    labels: Readonly<Record<string, string | null>>,
+    o?: Call & { readonly force?: boolean | undefined },
+  ): Promise<Node>
   /**
    * Promotes a worker to manager. The node keeps its process, tasks and name, and votes once it has caught up. `becoming` is set
    * until the role has changed. On a manager, the call only cancels a pending demotion.
@@ -176,11 +181,13 @@ export interface Nodes {
 export interface DrainCall extends WaitingCall {
   /** First moves the node's bound data to other nodes, and waits for that without a deadline. If a move fails, nothing is drained. */
   readonly moveVolumes?: boolean | undefined
+  /** Drains even if no other node can run a task, or if a task would start elsewhere without the files in its volumes. */
+  readonly force?: boolean | undefined
   /** Called whenever one of those moves has changed. */
   readonly onProgress?: ((transfer: VolumeTransfer) => void) | undefined
   /**
    * Milliseconds after which the tasks that are left are stopped, and named in `Node.drain.stopped`. Default 60,000.
-   * With neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.
+   * With `force`, but neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -194,6 +201,9 @@ export interface HostReport {
   /** Empty if all is well. */
   readonly problems: readonly HostProblem[]
 }
+
+/** Allows the change to strand a task, or to separate it from its files. */
+const force = v.optional(v.boolean())
 
 /**
  * `ref` is a node's name, id or id prefix.
@@ -218,7 +228,7 @@ export const nodeMethods = {
   }),
   /** `holdMs`: how long a drain lets tasks run that no other node can take. */
   'nodes.availability': defineMethod({
-    params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count) }),
+    params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count), force }),
     result: returns<Node>(),
     target: ['ref', 'availability'],
     access: 'ownNode',
@@ -233,7 +243,7 @@ export const nodeMethods = {
     keyRole: 'clusterAdmin',
   }),
   'nodes.label': defineMethod({
-    params: labelChange,
+    params: v.strictObject({ ...labelChange.entries, force }),
     result: returns<Node>(),
     target: ['ref'],
     access: 'operators',

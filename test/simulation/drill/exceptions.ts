@@ -63,7 +63,7 @@ const outages: readonly DrillException[] = [
   },
   {
     name: 'the host with the data is down or drained',
-    why: 'The data is on one disk. A task on another host would start without it.',
+    why: 'The data is on one disk. A task on another host would start without it, and a drain needs --force.',
     covers: {
       outage: (outage, at) =>
         at.disturbances.some(
@@ -105,7 +105,7 @@ const outages: readonly DrillException[] = [
   },
   {
     name: 'several replicas were all on the failed host',
-    why: 'An earlier failover put them there. As in Swarm and Kubernetes, they move back only on request; skein lists a warning.',
+    why: 'An earlier failover put them there. As in Swarm and Kubernetes, they move back only on request.',
     covers: { outage: (outage, at) => lastReplicasLost(outage, at) > 1 },
   },
   {

@@ -315,9 +315,12 @@ export const exceptions: readonly Rule[] = [
   },
   {
     name: "one of several replicas fails over without its image's VOLUME",
-    why: 'Its host is lost, or was drained without moving volumes. Waiting would turn every cache into an outage. The data stays there.',
+    why: 'Its host is lost, or the operator has forced its drain, or has drained it while it was off. Waiting would turn every cache into an outage. The data stays there.',
     kinds: ['left-behind'],
-    covers: (anomaly, sim) => sim.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(anomaly, sim),
+    covers: (anomaly, sim) =>
+      sim.setting.shape === 'image-volume' &&
+      (onHostWith('fault')(anomaly, sim) ||
+        (onHostWith('drain')(anomaly, sim) && (sim.outages.forced.size > 0 || onHostWith('reboot')(anomaly, sim)))),
   },
   {
     name: "an operator's scale stops a busy worker with data",

@@ -2,6 +2,8 @@
  * Performs each operation that can affect a task's data (restart, drain, removal and so on) on the service `db` of a simulated
  * cluster. The types require an entry for every operation. The tests track the data by a marker file that they wrote beforehand.
  */
+import assert from 'node:assert/strict'
+import { isSkeinError } from '../../../lib/base/errors.js'
 import type { DataOperation } from '../../../lib/model/data/fates.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
@@ -27,7 +29,18 @@ const onItsHost = ({ host }: Scene) => ({ placement: { constraints: [`node.name 
 
 async function drain({ site, host }: Scene, moveVolumes: boolean) {
   const { nodes } = site.terminal.cluster
-  await nodes.drain(host.name, { moveVolumes })
+  const isRefused = await nodes.drain(host.name, { moveVolumes }).then(
+    () => false,
+    (error: unknown) => {
+      if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && /^(?:stranded|data-left)$/.test(error.detail.reason ?? '')) return true
+      throw error
+    },
+  )
+  if (isRefused) {
+    assert.equal((await nodes.get(host.name)).availability, 'active', 'a refused drain changes nothing')
+    await nodes.drain(host.name, { moveVolumes, force: true })
+    site.wasForced = true
+  }
   return () => nodes.activate(host.name)
 }
 

@@ -11,6 +11,7 @@
  * 5. A binding that does not tie its task to the node delays no failover.
  * 6. Retired volumes are listed with their size and expiry, and a purge leaves no marker in a volume.
  * 7. All managers compute the same tables. `protocol/store/replay` checks that for the logs of earlier releases.
+ * 8. A drain needs `force` exactly if it strands the task, or leaves the marker behind. A warning is no excuse.
  */
 
 import assert from 'node:assert/strict'
@@ -136,6 +137,14 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   const actual = isWaiting ? 'waits' : await actualFate(scene, operation, seenOn)
   site.record(`planned ${planned}, actual ${actual}`)
   assert(agree(testCase, planned, actual), `invariant 3: planned ${planned}, but the token is ${actual}`)
+  // A process's folder and an anonymous volume are new after each restart or update too.
+  const isHarmed =
+    actual === 'waits' || (actual === 'named' && kind !== 'process') || (actual === 'retired' && kind !== 'anonymous')
+  if (operation === 'drain' || operation === 'move')
+    assert(
+      site.wasForced === isHarmed,
+      `invariant 8: the token is ${actual}, and the drain was${site.wasForced ? '' : ' not'} refused`,
+    )
   if (isWaiting) assert(await site.within(30_000, () => site.seenOn() === host), 'invariant 2: the wait ends with the data')
   else if (actual === 'named' || actual === 'retired') await recover(scene, testCase)
   await site.sleep(2_000)

@@ -13,6 +13,8 @@ import { Terminal } from '../drill/simulated/terminal.js'
 export const markerFile = 'order-4711'
 
 export class DataSite extends Site {
+  /** The operation was refused, and then repeated with `force`. */
+  wasForced = false
   /** The operator's CLI and client. */
   readonly terminal: Terminal = new Terminal(this)
   readonly errors: unknown[] = []

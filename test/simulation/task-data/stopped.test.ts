@@ -41,6 +41,32 @@ t.test('a snapshot and a drain with its volumes leave the service stopped, and i
   })
 })
 
+t.test("a drain is refused if a stopped service would start without the files in its image's VOLUME", async (t) => {
+  await runScenario({ kind: 'image', operation: 'drain', variant: 'plain' }, async ({ site, cluster, host }) => {
+    await cluster.services.stop('db', { wait: true })
+    await t.rejects(cluster.nodes.drain(host.name), {
+      detail: { reason: 'data-left' },
+      message: /db\.1 .*\/data; --move-volumes/,
+    })
+    await cluster.nodes.drain(host.name, { moveVolumes: true, wait: true })
+    await cluster.services.start('db', { wait: true })
+    t.match(site.seenOn()?.name, /^h[23]$/)
+  })
+})
+
+t.test('a volume moves without the host path that its task writes only by force', async (t) => {
+  await runScenario({ kind: 'volume', operation: 'move', variant: 'plain' }, async ({ cluster }) => {
+    const bind = { type: 'bind', source: '/srv/media', target: '/media' } as const
+    await cluster.services.update('db', (spec) => ({
+      ...spec,
+      task: { ...spec.task, mounts: [...(spec.task.mounts ?? []), bind] },
+    }))
+    const name = (await cluster.volumes.list()).items[0]?.name ?? ''
+    await t.rejects(cluster.volumes.move(name, 'h2'), { detail: { reason: 'data-left' }, message: /\/media; --force/ })
+    t.match(await cluster.volumes.move(name, 'h2', { force: true }), { to: 'h2' })
+  })
+})
+
 t.test('a stopped service is pruned, and its successor gets its volume', async (t) => {
   await runScenario({ kind: 'image', operation: 'stop', variant: 'plain' }, async ({ cluster: { stacks } }) => {
     const shop = (name: string) => ({

@@ -3,6 +3,8 @@
 import { SkeinError } from '../../../base/errors.js'
 import { replacedError } from '../../../base/installation.js'
 import { levelOf } from '../../../model/level.js'
+import type { Node as NodeRecord } from '../../../model/nodes/node.js'
+import { rejectEviction } from '../../../model/tasks/eviction.js'
 import type { Node, nodeMethods } from '../../../protocol/contract/nodes.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { drainOps, rejectDrainOverBudget, shutdownProgress } from '../../orchestrator/index.js'
@@ -14,6 +16,7 @@ import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { type LiveClusterState, presentNode, withOwnTasks } from './present/present.js'
+import { planEviction } from './previews.js'
 import type { CommandWriter } from './writer.js'
 
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
@@ -28,6 +31,17 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
   const view = () => store.view()
   const present = (ref: string, { principal }: CallContext): Node =>
     withOwnTasks(presentNode(view(), findNode(view(), ref), liveState()), principal)
+  /** A node that acts for itself is about to stop or has just started, and nobody could add `force`. */
+  const checkEviction = async (node: NodeRecord, context: CallContext, labels?: Readonly<Record<string, string | null>>) => {
+    if (
+      node.availability === 'drain' ||
+      context.principal.node !== undefined ||
+      view().outcomeOf(context.requestId) !== undefined
+    )
+      return
+    const refusals = (await planEviction(deps, node, context, labels)).flatMap(({ refusal }) => refusal ?? [])
+    rejectEviction(`${labels ? 'changing the labels' : 'the drain'} of ${node.name}`, refusals, { canMove: !labels })
+  }
   const remove: Handlers<NodeMethod>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
       const record = findNode(view(), ref)
@@ -52,13 +66,14 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
       return { items: isLong ? items.map(withBasicLoadOnly) : items, version: view().version, stale: false }
     },
     'nodes.get': async ({ ref }, context) => present(ref, context),
-    'nodes.availability': async ({ ref, availability, holdMs }, context) => {
+    'nodes.availability': async ({ ref, availability, holdMs, force }, context) => {
       const node = findNode(view(), ref)
       const { id } = node
       const isDrain = availability === 'drain'
       // A drain must not take a service below `availability.minRunning`. A node that drains itself is exempt: it is about to
       // stop, and refusing would only make it stop without moving its tasks.
       if (isDrain && context.principal.node === undefined) rejectDrainOverBudget(view(), node)
+      if (isDrain && !force) await checkEviction(node, context)
       await submit(
         [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(node, context.principal.node, holdMs) : [])],
         context,
@@ -70,8 +85,10 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
       if (shutdownAtMs === undefined) await submit([{ op: 'node.shutdown', id, isShuttingDown: true }], context)
       return shutdownProgress(view(), id)
     },
-    'nodes.label': async ({ ref, labels }, context) => {
-      const { id } = findNode(view(), ref)
+    'nodes.label': async ({ ref, labels, force }, context) => {
+      const node = findNode(view(), ref)
+      const { id } = node
+      if (!force) await checkEviction(node, context, labels)
       await submit([{ op: 'node.update', id, labels }], context)
       return present(id, context)
     },

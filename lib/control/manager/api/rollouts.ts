@@ -3,9 +3,6 @@
  * change or a drain.
  */
 
-import type { Clock } from '../../../base/clock.js'
-import { SkeinError } from '../../../base/errors.js'
-import { setImmediate } from '../../../base/timers.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { skippedRunText } from '../../../model/tasks/short-runs.js'
@@ -17,8 +14,6 @@ import { findNode, findService } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import {
-  dryRun,
-  dryRunDrain,
   promotionOps,
   rebalancePlanOf,
   rejectBusyRebalance,
@@ -29,18 +24,19 @@ import {
 } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
-import type { CallContext, Handlers } from './handlers.js'
+import type { Handlers } from './handlers.js'
 import { containerWarnings } from './present/container-warnings.js'
 import { checkEndStateQuotas } from './present/end-state.js'
 import { presentService, withWarnings } from './present/present.js'
 import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
+import { planEviction, planSpecs } from './previews.js'
 import type { CommandWriter } from './writer.js'
 
 type RolloutMethod = keyof typeof rolloutMethods
 
 export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<RolloutMethod> {
-  const { store, clock } = deps
+  const { store } = deps
   const view = () => store.view()
   const find = (ref: string, visibility: Visibility) => findService(namespaceView(view(), visibility), ref)
   const findStarted = (ref: string, visibility: Visibility) => {
@@ -81,16 +77,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     'nodes.planDrain': async ({ ref }, context) => {
       const node = findNode(view(), ref)
       rejectDrainOverBudget(view(), node)
-      const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
-      const plans = await inSlices(dryRunDrain(store.rows(), node, options), clock, context)
-      const services = plans.flatMap(({ name, namespace }) => view().serviceByName(name, namespace) ?? [])
-      // What the drain would do to each service's volume data.
-      const fates = await deps.features().offers.dataFates(services, node.id)
-      const items = plans.map((plan) => {
-        const data = fates.filter(({ service, namespace }) => service === plan.name && namespace === plan.namespace)
-        return data.length === 0 ? plan : { ...plan, data }
-      })
-      return { items }
+      return { items: await planEviction(deps, node, context) }
     },
     'services.rebalance': async ({ ref }, context) => {
       const service = findStarted(ref, context)
@@ -111,38 +98,8 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       }
       const tenant = view().namespace(context.namespace)
       if (tenant) checkEndStateQuotas(view(), tenant, { services: specs, removed })
-      // The operations with which the deploy would bind volumes to nodes. They restrict where tasks can be placed.
-      const bindings = await deps.features().offers.bindingsFor(specs, context.namespace)
-      const options = {
-        bindings,
-        version: view().version,
-        nowMs: store.time.peek(),
-        missing,
-        namespace: context.namespace,
-        ...(release && { release }),
-      }
-      return { items: await inSlices(dryRun(store.rows(), specs, options), clock, context) }
+      return { items: await planSpecs(deps, specs, context, { missing, ...(release && { release }) }) }
     },
-  }
-}
-
-/** How long a plan may block the event loop, which raft heartbeats also need. */
-const sliceMs = 8
-
-async function inSlices<T>(work: Generator<void, T>, clock: Clock, { deadlineMs, signal }: CallContext): Promise<T> {
-  const endMs = clock.now() + deadlineMs
-  for (let fromMs = clock.now(); ; ) {
-    const next = work.next()
-    if (next.done) return next.value
-    if (clock.now() - fromMs < sliceMs) continue
-    await setImmediate()
-    fromMs = clock.now()
-    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the plan was aborted by its caller', { what: 'plan' })
-    if (fromMs > endMs)
-      throw new SkeinError('ERR_SKEIN_TIMEOUT', 'the plan was not finished in time; allow more time', {
-        what: 'plan',
-        timeoutMs: deadlineMs,
-      })
   }
 }
 

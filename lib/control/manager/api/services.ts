@@ -13,6 +13,7 @@ import { scaledMode } from '../../../model/spec/resolve-mode.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { withoutWanted } from '../../../model/stacks/step-specs.js'
+import { admitInterruptions, asksForStartFirst } from '../../../model/tasks/interruptions.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
 import { claimsConflict, claimsOf } from '../../../model/traffic/handover.js'
@@ -47,6 +48,7 @@ import { idFrom } from './object-id.js'
 import { containerWarnings } from './present/container-warnings.js'
 import { presentService, withWarnings } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
+import { planSpecs } from './previews.js'
 import { type CommandWriter, callerName, stackOps, submissionOf } from './writer.js'
 
 type ServiceMethod = Exclude<keyof typeof serviceMethods, 'services.ensure'>
@@ -114,6 +116,12 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       await pauseIfLarge(spec)
       rejectAccidentalProcess(record.spec, spec)
       rejectUpdateOverBudget(view(), record, spec)
+      // A stack deploy has checked all its services before its first write.
+      const isChecked = (context.deploy ?? context.amend ?? view().outcomeOf(context.requestId)) !== undefined
+      if (asksForStartFirst(spec) && !isChecked)
+        await admitInterruptions([{ current: present(record.id, context), spec }], (specs) =>
+          planSpecs(deps, specs, context, { missing: 'assume' }),
+        )
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
       const bypassed = context.deploy === undefined ? migrationsBypassedBy(view(), record, spec) : []
       await submit(

@@ -14,6 +14,7 @@ import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { FoundService, IntendedService } from '../../../model/stacks/release-run.js'
 import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
+import type { Stranding } from '../../../model/tasks/eviction.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import type { DrainedService, ServicePlan } from '../../../model/tasks/service-plan.js'
@@ -27,13 +28,15 @@ import { blobKey } from '../../../protocol/store/resources/blob/rows.js'
 import { findServiceForPlanner } from '../../../protocol/store/resources/release/queries.js'
 import { resolveServiceOps } from '../../../protocol/store/resources/service/decide.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
-import { boundVolumesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { followedStackOf } from '../../../protocol/store/resources/stack/queries.js'
+import { boundVolumesOfTask, volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreRow } from '../../../protocol/store/rows.js'
 import { rejectionOf } from '../../../protocol/store/store.js'
 import { Tables } from '../../../protocol/store/tables.js'
 import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import { type PlacementReport, placementSteps } from '../../../scheduler/index.js'
 import { chunksOf } from '../chunks.js'
+import { enforcementOps } from '../enforcer.js'
 import { redeployOps } from '../new-try.js'
 import { planService } from '../replicated.js'
 import { membersOf } from '../stops/members.js'
@@ -110,15 +113,24 @@ function* playRelease(
   return specs.flatMap(({ name }) => plans.get(name) ?? [])
 }
 
-/** Plans the drain of a node, one service after the other. Yields wherever the caller may pause. */
+/** `stranding` is never set for a global service, whose task belongs to its node. */
+export interface EvictedService extends DrainedService {
+  readonly stranding?: Stranding
+}
+
+/**
+ * Plans the drain of a node, one service after the other. Yields wherever the caller may pause.
+ * @param labels Plans this change of the node's labels instead.
+ */
 export function* dryRunDrain(
   rows: Iterable<StoreRow>,
   node: Node,
   options: DryRunOptions,
-): Generator<void, readonly DrainedService[]> {
+  labels?: Readonly<Record<string, string | null>>,
+): Generator<void, readonly EvictedService[]> {
   const stage = new SimulatedCluster(options)
   for (const row of rows) yield stage.copy(row)
-  return yield* stage.drain(node)
+  return yield* stage.evict(node, labels)
 }
 
 const most = Number.MAX_SAFE_INTEGER
@@ -228,24 +240,50 @@ class SimulatedCluster {
     return left.map((task) => members.waitOf(task)?.reason).find(Boolean)
   }
 
-  *drain(node: Node): Generator<void, readonly DrainedService[]> {
+  *evict(node: Node, labels: Readonly<Record<string, string | null>> | undefined): Generator<void, readonly EvictedService[]> {
     const tables = this.#tables
-    const ids = new Set([...tables.tasksOfNode(node.id)].filter(isMeantToRun).map(({ service }) => service))
-    this.#apply([{ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(node, undefined, undefined)])
-    const plans: DrainedService[] = []
-    for (const { id, spec, specVersion, namespace } of [...ids].flatMap((id) => tables.service(id) ?? [])) {
-      const log = new StepLog(tables, id)
-      const copies = [...tables.tasksOfNode(node.id)]
-        .flatMap((task) => (task.service === id ? boundVolumesOfTask(tables, task) : []))
-        .filter((name) => tables.volume(name)?.isUnchanged && tables.volume(name)?.node === node.id)
+    const tasks = [...tables.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
+    const services = [...new Set(tasks.map(({ service }) => service))].flatMap((id) => tables.service(id) ?? [])
+    if (labels === undefined)
+      this.#apply([{ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(node, undefined, undefined)])
+    // A paused node would evict the tasks once it is activated.
+    else this.#apply([{ op: 'node.update', id: node.id, availability: 'active', labels }])
+    const plans: EvictedService[] = []
+    // A service that runs with others can be placed only after they have moved.
+    const follows = ({ spec }: Service): number => Number(spec.placement?.with !== undefined)
+    if (labels !== undefined) yield* this.#carryOut(enforcementOps(tables, tables.node(node.id) as Node))
+    for (const { id, spec, specVersion, namespace } of services.toSorted((a, b) => follows(a) - follows(b))) {
+      const [log, own] = [new StepLog(tables, id), tasks.filter(({ service }) => service === id)]
+      const copies = own
+        .flatMap((task) => boundVolumesOfTask(tables, task))
+        .filter((name) => labels === undefined && tables.volume(name)?.isUnchanged && tables.volume(name)?.node === node.id)
       if (copies.length > 0) yield* this.#playOut(id, log, specVersion)
       // Once its tasks have stopped, a drained node releases the uploaded files that they have not changed.
       for (const key of new Set(copies)) tables.write({ kind: 'volume', key, record: undefined })
       const unplaced = unplacedOf(tables, id, yield* this.#playOut(id, log, specVersion))
+      const stranding = this.#strandingOf(id, own)
       const plan = { name: spec.name, ...inNamespace(namespace), ...log.summary(), ...(unplaced && { unplaced }) }
-      if (plan.steps.length > 0 || unplaced) plans.push(plan)
+      const hasLeft = ![...tables.tasksOfNode(node.id)].some((task) => task.service === id && isServing(task))
+      if (labels === undefined ? plan.steps.length > 0 || unplaced : hasLeft)
+        plans.push({ ...plan, ...(stranding && { stranding }) })
     }
     return plans
+  }
+
+  /** @param evicted The service's tasks that were on the node. */
+  #strandingOf(id: string, evicted: readonly Task[]): Stranding | undefined {
+    const tables = this.#tables
+    const spec = tables.spec(id, tables.service(id)?.specVersion ?? 0)
+    if (spec === undefined || spec.mode.isGlobal) return undefined
+    const stranded = evicted.filter(({ slot }) => {
+      const next = [...tables.tasksOfSlot(id, slot)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
+      const isSafe = (task: Task): boolean => task.node !== undefined && tables.node(task.node)?.availability !== 'drain'
+      return next.some((task) => task.node === undefined) && !next.some(isSafe)
+    })
+    if (stranded.length === 0) return undefined
+    const followsOthers = followedStackOf(tables, spec) !== undefined || (spec.placement.with ?? []).length > 0
+    const isTied = followsOthers || stranded.every((task) => volumeOwnersOfTask(tables, task).length > 0)
+    return { count: new Set(stranded.map(({ slot }) => slot)).size, isTied }
   }
 
   /**
@@ -302,9 +340,12 @@ class SimulatedCluster {
     return updates
   }
 
-  *#carryOut(ops: readonly Op[], log: StepLog): Generator<void> {
+  *#carryOut(ops: readonly Op[], log?: StepLog): Generator<void> {
     yield
-    for (const chunk of chunksOf(ops)) yield log.record(this.#apply(chunk))
+    for (const chunk of chunksOf(ops)) {
+      const changes = this.#apply(chunk)
+      yield log?.record(changes)
+    }
   }
 
   /** The caller has evaluated the end state of all specs. The steps towards it may exceed the quotas. */

@@ -1,4 +1,5 @@
 import type { Note, Place } from '../../../model/stacks/note.js'
+import type { Blank } from './source/blanks.js'
 import { ParseBudget } from './source/budget.js'
 
 /**
@@ -12,12 +13,14 @@ export interface Diagnostics {
   readonly notHonoured: Note[]
   /** Valid but possibly surprising input. */
   readonly warnings: Note[]
+  /** The places of the variables that were not set. */
+  readonly blanks: Blank[]
   /** Limits the expanded size of the files, and with it the time and memory that parsing takes. */
   readonly budget: ParseBudget
 }
 
 export function emptyDiagnostics(): Diagnostics {
-  return { problems: [], notHonoured: [], warnings: [], budget: new ParseBudget() }
+  return { problems: [], notHonoured: [], warnings: [], blanks: [], budget: new ParseBudget() }
 }
 
 /** Records an error that makes the file invalid. */

@@ -29,6 +29,7 @@ import { readStackNetworks, type StackNetworks } from './service/networks.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { readStackVolumes, type StackVolumes } from './service/volumes.js'
 import { type ProjectRequest, type ProjectSettings, settingsOf, standardInput } from './settings.js'
+import type { Blank } from './source/blanks.js'
 import { envFileBytesMax } from './source/env-file.js'
 import { type FileContent, type ReadFile, ReferencedFiles, readFailureReason } from './source/referenced-files.js'
 import { textOf } from './source/services.js'
@@ -109,6 +110,8 @@ export interface StackOrigin {
   readonly files: readonly string[]
   /** The directory at which the relative paths of the first file start. */
   readonly dir: string
+  /** The places of the variables that were not set. They hold parts of values, which may be secret. */
+  readonly blanks: readonly Blank[]
   /** The top-level `volumes`, also those that no service mounts. */
   volumes(): StackVolumes
   /** The top-level `networks`. */
@@ -128,10 +131,11 @@ export function originOf(stack: Pick<Stack, 'warnings'>): StackOrigin | undefine
   return origins.get(stack.warnings)
 }
 
-export function originFrom({ name, source, services, files, lines, named }: ParsedFiles): StackOrigin {
+export function originFrom({ name, source, services, files, lines, named, diagnostics }: ParsedFiles): StackOrigin {
   return {
     files,
     dir: lines.dirOf(1),
+    blanks: diagnostics.blanks,
     volumes: () => readStackVolumes(source as SourceMap, name, emptyDiagnostics()),
     networks: () => readStackNetworks(source as SourceMap, name, emptyDiagnostics()),
     service(key) {

@@ -49,7 +49,7 @@ import { sendFiles } from './stack-files.js'
 import { rejectStalePlan, versionOf } from './stale-plan.js'
 import { runOnLeader } from './submit.js'
 import { runUnchanged } from './unchanged-run.js'
-import { emitDeployRemarks, suggestRouting, warningsSoFar, warnOfInterruptions } from './warnings.js'
+import { checkInterruptions, emitDeployRemarks, suggestRouting, warningsSoFar } from './warnings.js'
 
 const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
@@ -136,7 +136,7 @@ export async function deployLoaded(
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === inputStack ? first : await prepareAgain()
   rejectStalePlan(prepared, isConfirmed ? versionOf(first) : ifVersion)
-  if (prepared !== first) await warnOfInterruptions(flow, prepared)
+  if (prepared !== first) await checkInterruptions(flow, prepared)
   if (prepared !== first) await warnOfRebuiltImages(flow, first.stack, prepared.services)
   flow.throwIfOver()
   // Forget the images that were pulled or built in advance, if this deploy has resolved or built them afresh.

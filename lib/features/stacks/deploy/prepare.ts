@@ -13,7 +13,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { levelOfSpec, newestFieldOf } from '../../../model/spec/spec-level.js'
 import { withGenerations } from '../../../model/stacks/generations.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { rejectPartialDuring, rejectTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
+import { admitSharedVolumes, rejectPartialDuring, rejectTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { isPeriodic } from '../../../model/tasks/short-runs.js'
@@ -25,6 +25,7 @@ import type { PlanOptions } from '../../../protocol/contract/stacks.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { accessWarnings } from '../access-warnings.js'
 import { type DeployPlan, deployPlan, orphansOf } from '../compose/deploy-plan.js'
+import { originOf } from '../compose/load-from.js'
 import { inStartOrder } from '../compose/service/relations.js'
 import { rejectLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
@@ -43,6 +44,7 @@ import { rejectNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
 import { type AppliedMode, applyMode, firewallWarnings, type ModeOptions } from './apply-mode.js'
 import { downtimeNotes } from './downtime.js'
+import { rejectEmptiedConfigs, rejectEmptiedValues } from './emptied-values.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { intentOf } from './intent.js'
 import { networksToMake, planRouted } from './networks.js'
@@ -165,6 +167,9 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   rejectConflicts({ name: stack.name, mode: applied.mode }, written.services, others, current)
   const services = deployPlan(o.isRollback ? current : asMoved(current, stack.name, applied.hosts), written, { prune })
   rejectImpossible(services)
+  const blanks = originOf(files)?.blanks ?? []
+  rejectEmptiedValues(blanks, services.update)
+  await rejectEmptiedConfigs(flow, blanks, configs)
   const ofLimits = admitLimits([...services.create, ...services.update.map(({ spec }) => spec)], applied.hosts, o)
   const stopped = planStopped(services, current, o)
   rejectLostRoutes(stack.notHonoured, services)
@@ -178,7 +183,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const ofRenames = admitRenamedMembers(planner.intent, current, routed)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)
   const sharedVolumes = [
-    ...sharedVolumeWarnings(stack.name, stack.services, current),
+    ...admitSharedVolumes(stack.name, stack.services, current, { mayShare: o.shareVolumes === true || o.isRollback === true }),
     ...(await admitSecondWriters(flow, secondWriters(services.create, orphans), o)),
   ]
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []

@@ -3,7 +3,7 @@
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
-import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
+import { admitInterruptions } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
 import { warnOfUnnamedVolumes } from '../mode/unnamed-volumes.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
@@ -22,7 +22,7 @@ export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy
   for (const text of await retiredDataWarnings(flow, prepared)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
   await warnOfUnnamedVolumes(flow, prepared)
-  await warnOfInterruptions(flow, prepared)
+  await checkInterruptions(flow, prepared)
 }
 
 /** Emits the hints about containers' addresses being unreachable across nodes, unless the cluster has only one node. */
@@ -31,8 +31,11 @@ export async function suggestRouting(flow: Workflow, hints: readonly RoutingHint
   for (const { isNew: _, ...remark } of hints) flow.emit(remark)
 }
 
-export async function warnOfInterruptions(flow: Workflow, { services }: PreparedDeploy): Promise<void> {
-  const texts = await interruptionWarnings(services.update, (specs) => flow.cluster.services.planAll(specs, flow.call))
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a service that asks for start-first would be interrupted */
+export async function checkInterruptions(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
+  const texts = await admitInterruptions(prepared.services.update, (specs) => flow.cluster.services.planAll(specs, flow.call), {
+    isRollback: prepared.rollbackTo !== undefined,
+  })
   for (const text of texts) flow.warn('placement', text)
 }
 

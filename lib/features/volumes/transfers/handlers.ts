@@ -16,7 +16,7 @@ import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import { isServing } from '../../../control/orchestrator/task-predicates.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
-import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { absenceOf, followersOf } from '../../../control/orchestrator/volumes/targets.js'
 import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isLost } from '../../../model/data/rebuild.js'
 import { isMidway, legIdOf } from '../../../model/data/restore.js'
@@ -25,6 +25,7 @@ import { ageText, type DataCopy, isActive, type Transfer, type TransferPlan } fr
 import { describeData, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { describeTransferReason } from '../../../model/reasons/transfer.js'
+import { moveRefusals, rejectEviction } from '../../../model/tasks/eviction.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { canSee, inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { SpareCopy, transferMethods, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
@@ -47,6 +48,7 @@ import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resource
 import type { StoreView } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { existingCopies } from '../disks/existing-copies.js'
+import { fatesOf } from '../fates.js'
 import { bindingNamed } from '../handlers.js'
 import { surveyNode } from '../slots/controller.js'
 import { mayBeFilled, retargetCopy } from '../slots/names.js'
@@ -106,7 +108,7 @@ export function transferHandlers(
     throw error
   }
   return {
-    'volumes.move': async ({ name: inputName, node }, context) => {
+    'volumes.move': async ({ name: inputName, node, force }, context) => {
       const [name, to] = [bindingNamed(view(), context, inputName), findNode(view(), node)]
       const moves = [...view().transfers()].filter(
         (each) => each.kind === 'move' && each.names.includes(name) && each.to.node === to.id,
@@ -118,6 +120,9 @@ export function transferHandlers(
       return await begin(context, async (id) => {
         // `groupOf` adds the volumes that must move too, because the same tasks use them or their paths overlap.
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
+        const followers = new Set(force ? [] : followersOf(view(), names).flatMap(({ service }) => view().service(service) ?? []))
+        const fates = await fatesOf(deps, [...followers], 'move', senderOf(view(), name).id)
+        rejectEviction(`the move of the ${describeData(name)}`, moveRefusals(fates))
         // An earlier move may have left its original on the target. If no task has run since, it equals the current data, and can
         // be dropped.
         const untried = [...view().dataCopies()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)

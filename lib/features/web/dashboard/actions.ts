@@ -22,10 +22,8 @@ const schema = v.variant('verb', [
   v.strictObject({ verb: v.picklist(['stop', 'start', 'stopStack', 'startStack']), target }),
   v.strictObject({ verb: v.picklist(['retryJob', 'promoteJob', 'cancelJob']), target, id: v.string() }),
 ])
-/** A restart of a job starts a run. */
 const methods = {
   restart: 'restart',
-  run: 'restart',
   promote: 'promoteRollout',
   abort: 'abortRollout',
   resume: 'resumeRollout',
@@ -47,6 +45,13 @@ export async function executeAction(cluster: Cluster, action: DashboardAction): 
   const { verb, target } = action
   if (verb === 'drain') rejectStale(await planDrain(cluster, target, {}), action.version)
   if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
+  if (verb === 'run') {
+    const { services, name } = scopeOf(cluster, target)
+    const { job, version } = await services.get(name)
+    if (job?.state !== 'running') return await services.restart(name, { ifVersion: version })
+    const message = 'A run is in progress. Wait for it, or replace it with skein job run --force.'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'job', reason: 'in-progress' })
+  }
   if (verb === 'rollbackStack') {
     const { stacks, name } = scopeOf(cluster, target)
     return await stacks.rollback(name, { to: action.to, ifVersion: action.version, wait: false })

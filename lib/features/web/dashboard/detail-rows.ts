@@ -95,7 +95,7 @@ export function releaseRow(release: StackRelease): ReleaseRow {
 
 /** One line for each service, the worst first. */
 export function drainLines(plans: readonly DrainedService[]): PlanLine[] {
-  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced, data = [] }): PlanLine => {
+  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced, data = [], refusal }): PlanLine => {
     const tasks = (count: number): string => `${isCut ? 'over ' : ''}${count} ${count === 1 ? 'task' : 'tasks'}`
     const moves = steps.filter(({ to }) => to !== undefined)
     const targets = truncateEventText([...new Set(moves.map(({ to }) => to))].join(', '))
@@ -106,9 +106,10 @@ export function drainLines(plans: readonly DrainedService[]): PlanLine[] {
       isDown && 'for a moment no task runs',
       unplaced && `${unplaced.count} cannot be placed: ${unplaced.why}`,
       ...linesOfFates(data),
+      refusal && `needs skein node drain with ${refusal.isMovable ? '--move-volumes or ' : ''}--force`,
     ]
     return {
-      tone: unplaced ? 'bad' : isDown || data.length > 0 ? 'warn' : 'ok',
+      tone: unplaced || refusal ? 'bad' : isDown || data.length > 0 ? 'warn' : 'ok',
       text: `${name}: ${parts.filter(Boolean).join('; ')}`,
     }
   })

@@ -22,6 +22,8 @@ import { removeEach } from './remove-each.js'
 import type { WaitFlags } from './services/service-wait.js'
 import { taskColumns } from './services/task.js'
 
+const forceHelp = 'go ahead even if a task then runs nowhere, or runs without the files in its volumes'
+
 export function addNodeCommands(program: Command, withSession: WithSession): void {
   const node = program.command('node').description('manage cluster nodes')
   const add = (usage: string, description: string): Command => addSharedOptions(node.command(usage).description(description))
@@ -36,6 +38,7 @@ export function addNodeCommands(program: Command, withSession: WithSession): voi
       duration,
     )
     .option('--move-volumes', 'move volumes and bound directories to other nodes first; waits for this even with --detach')
+    .option('--force', forceHelp)
     .option('--plan', 'show where the tasks would move (dry run)')
     .action(withSession(drain))
   add('pause <node>', 'stop scheduling new tasks on a node; existing tasks keep running').action(
@@ -46,6 +49,7 @@ export function addNodeCommands(program: Command, withSession: WithSession): voi
   add('demote <node>', 'demote a manager to worker; its tasks keep running').action(withSession(setRole('demote')))
   add('label <node> [key=value...]', 'add, update or remove node labels')
     .option('--remove <key>', 'label to remove; may be repeated', collectValues)
+    .option('--force', forceHelp)
     .action(withSession(label))
   add('rm <node...>', 'permanently remove nodes that are down')
     .option('--force', 'remove the node even if it is not down')
@@ -109,8 +113,8 @@ async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
 }
 
 /**
- * Drains a node, or with `--plan` only prints what would happen to its tasks and their data. A real drain first warns about tasks
- * that cannot move and about data on the node, then waits for the tasks to leave unless detached.
+ * Drains a node, or with `--plan` only prints what would happen to its tasks and their data. An accepted drain names the tasks
+ * that it strands and the data that stays on the node, then waits for the tasks to leave unless detached.
  */
 async function drain(
   session: CliSession,
@@ -120,7 +124,8 @@ async function drain(
     hold,
     moveVolumes,
     plan,
-  }: WaitFlags & { readonly hold?: number; readonly moveVolumes?: boolean; readonly plan?: boolean },
+    force,
+  }: WaitFlags & { readonly hold?: number; readonly moveVolumes?: boolean; readonly plan?: boolean; readonly force?: boolean },
 ): Promise<ExitCode> {
   const { nodes } = await session.cluster()
   if (plan) {
@@ -128,6 +133,7 @@ async function drain(
     const lines = plans.flatMap((each) => [
       ...planLines({ ...each, name: qualifiedName(each, each.name), action: 'update', changes: [] }),
       ...linesOfFates(each.data ?? []).map((line) => `  ! ${printable(line)}`),
+      ...(each.refusal ? [`  ! needs ${each.refusal.isMovable ? '--move-volumes or ' : ''}--force`] : []),
     ])
     session.output.value(plans, lines.length > 0 ? lines : `${ref} runs no task`, [])
     return exitCodes.done
@@ -135,14 +141,19 @@ async function drain(
   const begin = async (): Promise<Node> => {
     using progress = new TransferProgress(session)
     const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress, onWarning: progress.onWarning }
-    return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
+    return await nodes.drain(ref, {
+      ...session.call,
+      ...(hold !== undefined && { timeoutMs: hold }),
+      ...(force && { force }),
+      ...moves,
+    })
   }
   const { volumes } = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
   // The drain itself reports why it cannot be planned.
-  const plans = await nodes.planDrain(ref, session.call).catch(() => [])
+  const plans = force ? await nodes.planDrain(ref, session.call).catch(() => []) : []
   const dataWarnings = await dataLinesOf(volumes, moveVolumes ? 'move' : 'drain', { ...session.call, node: ref })
-  for (const line of [...strandedLines(plans, ref, { moveVolumes }), ...dataWarnings]) session.output.warn(line)
   let node = await begin()
+  for (const line of [...strandedLines(plans, ref, { moveVolumes }), ...dataWarnings]) session.output.warn(line)
   if (moveVolumes) {
     const { items } = await volumes.copies(session.call)
     printRetainedCopies(
@@ -190,7 +201,7 @@ async function label(
   session: CliSession,
   ref: string,
   pairs: readonly string[],
-  options: { readonly remove?: readonly string[] },
+  options: { readonly remove?: readonly string[]; readonly force?: boolean },
 ): Promise<ExitCode> {
   // No prototype, so that any key becomes an own property.
   const labels = Object.create(null) as Record<string, string | null>
@@ -205,7 +216,11 @@ async function label(
   if (Object.keys(labels).length === 0) {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'label: give at least one KEY=VALUE or --remove KEY', { option: 'label' })
   }
-  const node = await (await session.cluster()).nodes.label(ref, { ...labels }, session.call)
+  const node = await (await session.cluster()).nodes.label(
+    ref,
+    { ...labels },
+    { ...session.call, ...(options.force && { force: true }) },
+  )
   const displayed = labelTexts(node.labels)
   session.output.value(node, `${node.name}: ${displayed.length === 0 ? 'no labels' : displayed.join(' ')}`, node.id)
   return exitCodes.done

@@ -139,9 +139,10 @@ export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> 
 export interface VolumeTransfers {
   /**
    * Moves a volume or a bound path to a node, with the data that the same tasks mount. A repeated call finds the move under way.
+   * It needs `force` if one of those tasks also writes to a path of its host, which stays behind.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the node has such a volume), ERR_SKEIN_PRECONDITION
    */
-  move(name: string, node: string, o?: TransferCall): Promise<VolumeTransfer>
+  move(name: string, node: string, o?: TransferCall & { readonly force?: boolean | undefined }): Promise<VolumeTransfer>
   /** Binds the data to the source that a move has kept. What the tasks have written since stays on the other node. */
   moveBack(name: string, o?: TransferCall): Promise<VolumeTransfer>
   /**
@@ -207,7 +208,11 @@ export const feedBytesMax = 1024 * 1024
 
 /** @internal */
 export const transferMethods = {
-  'volumes.move': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
+  'volumes.move': defineMethod({
+    ...transferWrite,
+    target: ['name'],
+    params: v.strictObject({ name, node: shortText, force: v.optional(v.boolean()) }),
+  }),
   'volumes.moveBack': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name }) }),
   'volumes.cancel': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name }) }),
   'volumes.restore': defineMethod({

@@ -99,8 +99,8 @@ export interface Volumes extends VolumeTransfers {
   reserve(specs: readonly ServiceSpec[], o?: Call): Promise<void>
   /**
    * Deletes a volume with its data. A directory is only forgotten. With `force`, a volume whose node is down or gone is
-   * forgotten, even if a service mounts it.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not respond)
+   * forgotten, even if a service mounts it, and an unbound volume is deleted even if several nodes have one of its name.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_PRECONDITION (in use, or its node does not respond)
    */
   remove(name: string, o?: WarningCall & { readonly force?: boolean | undefined }): Promise<void>
 }

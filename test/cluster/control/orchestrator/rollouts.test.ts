@@ -236,6 +236,6 @@ await t.test('a drain loses no request, respects minRunning, and lists the tasks
   await t.rejects(cluster.nodes.drain('w2'), { code: 'ERR_SKEIN_PRECONDITION', message: /availability\.minRunning 3/ })
   await t.rejects(cluster.nodes.drain('w2', { timeoutMs: -1 }), { code: 'ERR_SKEIN_INVALID_OPTION', message: /^timeoutMs/ })
   await budget(0)
-  const { drain } = await cluster.nodes.drain('w2', { wait: true, timeoutMs: 500 })
+  const { drain } = await cluster.nodes.drain('w2', { wait: true, timeoutMs: 500, force: true })
   t.strictSame([drain?.stopped, await runningIds()], [['web.1', 'web.2', 'web.3'], []])
 })

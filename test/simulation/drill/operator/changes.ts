@@ -305,7 +305,8 @@ async function rebalance(operator: Operator, crowded: Host, scene: Scene): Promi
 
 async function drain(operator: Operator, host: Host, seconds: number): Promise<FollowUp> {
   const repaired = operator.checker.journal.disturb('drain', host.name)
-  const output = await operator.skein(['node', 'drain', host.name])
+  // The host may have data. The exceptions tolerate its outage only because the operator asks for it.
+  const output = await operator.skein(['node', 'drain', host.name, '--force'])
   const [left] = output.code === 0 ? await runningOn([host]) : []
   if (left !== undefined && !isExcused(operator, [host.name]))
     throw new BrokenPromise('truth', `the drain exited 0, but ${left.service} still runs on ${host.name}`)

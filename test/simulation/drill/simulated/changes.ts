@@ -153,7 +153,8 @@ async function drain(operator: Operator, { host: target, seconds }: Extract<Chan
   const { sim, terminal } = operator
   const host = operator.hostOf(target)
   const [{ length }, startMs] = [sim.story, sim.time.nowMs]
-  const isDone = await command(operator, `node drain ${host.name}`)
+  // The host may have data. The exceptions tolerate its outage only because the operator asks for it.
+  const isDone = await command(operator, `node drain ${host.name} --force`)
   // `story` is the event log, which includes the command's output.
   const hasWarned = sim.story
     .slice(length)

@@ -3,7 +3,9 @@
  * `follow` runs the overlapping operation (`meanwhile`) while that command is in progress. The `ledger` and `outages` record what
  * was done, so that the checkers can tolerate its unavoidable effects.
  */
+
 import { deferred } from '../../../../lib/base/async/deferred.js'
+import { isSkeinError } from '../../../../lib/base/errors.js'
 import { isFinalPhase } from '../../../../lib/model/data/transfer.js'
 import type { TransferCall, VolumeTransfer } from '../../../../lib/protocol/contract/data/transfers.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
@@ -26,7 +28,15 @@ export const relocations = {
         firstHost: { name, engine },
       } = sim
       const end = outages.begin(name, 'drain')
-      const issued = await operator.give({ label: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
+      // The checkers tolerate a stranded task or data that stays behind only after the cluster has refused the drain.
+      const write = () =>
+        cluster.nodes.drain(name).catch((error: unknown) => {
+          if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || !/^(?:stranded|data-left)$/.test(error.detail.reason ?? ''))
+            throw error
+          outages.forced.add(name)
+          return cluster.nodes.drain(name, { force: true })
+        })
+      const issued = await operator.give({ label: `drain ${name}`, replacesTasks: true, write })
       await follow(sim, issued, meanwhile)
       await sim.within(10_000, () => engine.containers.size === 0)
       // An overlapping drain of the same host reactivates it when it finishes, which ends this drain too.

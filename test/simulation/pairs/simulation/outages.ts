@@ -21,6 +21,8 @@ export interface Outage extends Period {
 export const noticeMs = 1_000
 
 export class Outages {
+  /** The hosts whose drain was refused, and then forced. */
+  readonly forced = new Set<string>()
   readonly hosts: Outage[] = []
   /** The periods in which outages left no leader with a majority. */
   readonly leaderless: Period[] = []

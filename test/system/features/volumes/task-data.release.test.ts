@@ -115,7 +115,7 @@ t.test('a database waits for its node, and is not hidden under an empty volume',
   await createOn('m', specOf('db'))
   // skein recognises a database by files such as PG_VERSION, and then keeps the replica on the node that has them.
   await sh('db', 'mkdir -p /image/18/docker; touch /image/18/docker/PG_VERSION')
-  await nodes.drain('m')
+  await nodes.drain('m', { force: true })
   await eventually('it waits', async () => /skein-image\/image@db.1, which is on m/.test((await tasks.why('db.1')).text))
   t.match((await tasks.why('db.1')).text, 'skein volume move /skein-image/image@db.1')
   await nodes.activate('m')

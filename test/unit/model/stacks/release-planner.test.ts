@@ -10,7 +10,7 @@ import { ok } from 'node:assert'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
-import { sharedVolumeWarnings } from '../../../../lib/model/stacks/release-conflicts.js'
+import { admitSharedVolumes } from '../../../../lib/model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../../lib/model/stacks/release-planner.js'
 import type { IntendedService, ReleaseStep } from '../../../../lib/model/stacks/release-run.js'
 import { restoringSteps } from '../../../../lib/model/stacks/restoring-steps.js'
@@ -83,10 +83,17 @@ t.test(
   },
 )
 
-t.test('a volume that two stacks define gets a warning, unless it is external', async (t) => {
+t.test('a second stack may write to a volume only if it is external, allowed or written already', async (t) => {
   const own = (stack: string) => ({ name: `${stack}_db`, labels: { [stackLabel]: stack }, ...mounting({ [stackLabel]: stack }) })
   const existing = [{ spec: own('prod') }]
-  t.match(sharedVolumeWarnings('preview', [own('preview')], existing), [/volume data .* prod_db of stack prod/])
-  t.strictSame(sharedVolumeWarnings('preview', [{ ...own('preview'), ...data }], existing), [])
-  t.strictSame(sharedVolumeWarnings('prod', [own('prod')], existing), [])
+  const admit = (spec: ServiceSpec, running = existing, mayShare = false) =>
+    admitSharedVolumes(spec.labels?.[stackLabel] ?? '', [spec], running, { mayShare })
+  const [preview, message] = [own('preview'), /volume data .* prod_db of stack prod/]
+  t.throws(() => admit(preview), { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'in-use' }, message })
+  t.match(admit(preview, existing, true), [message])
+  t.match(admit(preview, [...existing, { spec: preview }]), [message])
+  const mounts = (preview.task.mounts ?? []).map((mount) => ({ ...mount, readOnly: true }))
+  t.match(admit({ ...preview, task: { ...preview.task, mounts } }), [message])
+  t.strictSame(admit({ ...preview, ...data }), [])
+  t.strictSame(admit(own('prod')), [])
 })

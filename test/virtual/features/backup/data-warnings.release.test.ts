@@ -161,11 +161,12 @@ t.test('a snapshot that is deleted outside skein is logged', async (t) => {
   await eventually('it is missed', () => pass(30_000).then(() => lost().length === 1))
 })
 
-t.test('removing a volume that no service has tied to a node names its nodes, if there are several', async (t) => {
+t.test('removing a volume that no service has tied to a node needs --force, if several nodes have one', async (t) => {
   const { h1, h2, skein } = await startShop(t)
   for (const host of [h1, h2]) host.write('everywhere/file', '')
   h1.write('here/file', '')
-  t.match(await skein('volume rm everywhere'), { code: 0, err: /^warning: .*deleted on h1, h2\n$/ })
+  t.match(await skein('volume rm everywhere'), { err: /ERR_SKEIN_AMBIGUOUS: h1, h2 each have .*--force/ })
+  t.match(await skein('volume rm everywhere --force'), { code: 0, err: /^warning: .*deleted on h1, h2\n$/ })
   t.match(await skein('volume rm here'), { code: 0, err: /^$/ })
 })
 

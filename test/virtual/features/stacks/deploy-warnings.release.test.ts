@@ -120,8 +120,8 @@ t.test('a deploy warns when a moved tag restarts a service with data', async (t)
   t.notMatch(textsOf(await peer.stacks.rollback('shop')), /has moved/)
 })
 
-t.test('an update that must stop the only task first says so', async (t) => {
-  const { peer, cli } = await setUp(t)
+t.test('a start-first update that must stop the only task first is refused', async (t) => {
+  const { peer } = await setUp(t)
   const all = ((await peer.nodes.get('n1')).description?.resources.cpuNanos ?? 0) / 1e9
   // Version `V` of a service that reserves this share of the only node's CPUs.
   const shopOf = (V: number, share: number, more = {}) => {
@@ -132,13 +132,20 @@ t.test('an update that must stop the only task first says so', async (t) => {
   const down = /shop_web is down during this update.*minRunning/
   await peer.stacks.deploy(shopOf(1, 0.25))
   t.notMatch(textsOf(await peer.stacks.deploy(shopOf(2, 0.75))), down, 'both tasks fit')
-  t.match(textsOf(await peer.stacks.deploy(shopOf(3, 0.75))), down)
-  t.match(await cli('service update shop_web --env-add V=4'), down)
+  const refusal = { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'no-capacity', name: 'shop_web' } }
+  await t.rejects(peer.stacks.deploy(shopOf(3, 0.75)), refusal)
+  await t.rejects(
+    peer.services.update('shop_web', (spec) => ({ ...spec, task: { ...spec.task, env: { V: '3' } } })),
+    refusal,
+  )
+  t.equal((await peer.services.get('shop_web')).spec.task.env?.V, '2')
+  await peer.stacks.rollback('shop')
+  await peer.stacks.deploy(shopOf(2, 0.75))
   t.notMatch(textsOf(await peer.stacks.plan(shopOf(5, 0.75, { 'x-skein-min-running': 1 }))), down, 'the update waits')
   t.notMatch(textsOf(await peer.stacks.plan(shopOf(5, 0.75, { update_config: { order: 'stop-first' } }))), down)
 })
 
-t.test('a drain names the tasks that cannot move, also with --detach', async (t) => {
+t.test('a forced drain names the tasks that cannot move, also with --detach', async (t) => {
   const { peer, cli } = await setUp(t)
   const task = { image: `registry.test/db@${digestOf(1)}`, command: ['serve'] }
   const mounts = [{ type: 'volume', source: 'db', target: '/data' } as const]
@@ -148,7 +155,7 @@ t.test('a drain names the tasks that cannot move, also with --detach', async (t)
   const drivers = [inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })]
   await startPeer(t, { name: 'n2', join: await peer.invite('worker'), drivers })
   await eventually('n2 is ready', async () => (await peer.nodes.get('n2')).state === 'ready')
-  const output = await cli('node drain n1 --detach')
+  const output = await cli('node drain n1 --detach --force')
   t.match(output, /warning: the drain stops a task of db that no other node can run: .*--move-volumes/)
   t.match(output, /warning: the drain stops a task of pinned (?!.*--move-volumes).*skein node activate n1/)
   t.notMatch(output, /web/)
@@ -166,22 +173,22 @@ t.test('stack rm says that it forgets Compose mode', async (t) => {
   t.match((await peer.stacks.remove('shop')).warnings, [/shop ran in Compose mode.*--mode compose/])
 })
 
-t.test('job run names the run that it interrupts, and --if-idle interrupts none', async (t) => {
+t.test('job run interrupts a run only with --force', async (t) => {
   const { peer, state, cli } = await setUp(t)
   await peer.services.create(inlineSpec('report', { mode: { job: {}, schedule: { cron: '@yearly' } } }))
   t.equal(await cli('job run report --detach --if-idle'), '')
   await eventually('the run has started', async () => state.starts === 1)
-  t.match(await cli('job run report --detach --if-idle'), /continues; no new run was started/)
+  t.match(await cli('job run report --detach'), /continues; no new run was started/)
   await pass(5_000)
   t.equal(state.starts, 1)
-  t.match(await cli('job run report --detach'), /warning: the run of report that started at .* is stopped.*--if-idle/)
+  t.match(await cli('job run report --detach --force'), /warning: the run of report that started at .* is stopped/)
   await eventually('the job starts over', async () => state.starts === 2)
 })
 
-t.test('of two simultaneous runs with --if-idle, the second joins the first', async (t) => {
+t.test('of two simultaneous runs, the second joins the first', async (t) => {
   const { peer, state, cli } = await setUp(t)
   const { specVersion } = await peer.services.create(inlineSpec('report', { mode: { job: {}, schedule: { cron: '@yearly' } } }))
-  const printed = await Promise.all([1, 2].map(() => cli('job run report --detach --if-idle')))
+  const printed = await Promise.all([1, 2].map(() => cli('job run report --detach')))
   t.match(printed.sort(), [/^$/, /continues; no new run was started/])
   await pass(5_000)
   t.strictSame([state.starts, (await peer.services.get('report')).specVersion], [1, specVersion + 1])

@@ -99,7 +99,7 @@ for (const [kind, settings] of kinds) {
     await client.stacks.deploy(shopOf(1, settings))
     await client.stacks.deploy(shopOf(2, settings), { wait: false })
     await pass(1_000)
-    await client.nodes.drain(nodes[0]?.name ?? '', { timeoutMs: 5_000 })
+    await client.nodes.drain(nodes[0]?.name ?? '', { timeoutMs: 5_000, force: true })
     await pass(10_000)
     const { items } = await client.tasks.list({ service: 'shop_migrate' })
     // `isKept` means that the drain lets this task run to its end.

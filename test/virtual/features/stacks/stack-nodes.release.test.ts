@@ -164,7 +164,8 @@ t.test('a drain with moveVolumes moves the stack, except a service that has its 
   const agent = { ...base, deploy: { ...base.deploy, placement: { constraints: ['node.name == h1'] } } }
   const { client, h2, dir, data, contentsOf } = await setUp(t)
   await client.stacks.deploy(projectIn(dir, { ...services, agent }))
-  await client.nodes.drain('h1', { moveVolumes: true, wait: true })
+  await t.rejects(client.nodes.drain('h1', { moveVolumes: true }), { detail: { reason: 'stranded' }, message: /shop_agent/ })
+  await client.nodes.drain('h1', { moveVolumes: true, wait: true, force: true })
   await runsOn(client, 'h2')
   t.strictSame([contentsOf(h2), h2.started.toSorted()], [data, ['shop_cache', 'shop_db', 'shop_web']])
 })
@@ -415,7 +416,7 @@ t.test('a stack does not move back to outdated project files, and a restart from
   t.match(warned, [/web.conf on h2, so edits on this machine have no effect/])
   h2.write(conf, 'edited')
   await t.rejects(client.stacks.move('shop', 'h1'), rejected(/h1 already has .*web.conf, which differs.*\n.*rename or delete/))
-  await client.nodes.drain('h2', { moveVolumes: true, wait: true })
+  await client.nodes.drain('h2', { moveVolumes: true, wait: true, force: true })
   await pass(10_000)
   t.strictSame([await nodesOf(client), h1.read(conf), h2.read(conf)], [[], 'listen', 'edited'], 'nor does a drain move it')
   await client.nodes.activate('h2')

@@ -109,9 +109,11 @@ function entriesOf(
   const { path, line } = at
   diagnostics.budget.spend(valueBytes * unreadable.length, at)
   for (const each of unreadable) diagnostics.problems.push({ path, line, why: `${file}:${each.line}: ${each.why}` })
-  return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset, caveat }) => {
+  return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset, blanks = [], caveat }) => {
     diagnostics.budget.spend(valueBytes + (value?.length ?? 0), at)
     if (problem !== undefined) diagnostics.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
+    diagnostics.blanks.push(...blanks)
+    if (value === undefined) diagnostics.blanks.push({ variable: name, before: '', after: '', isInherited: true })
     // `ifMissing` names the list that gets an unset variable: `problems` (errors) or `warnings`.
     for (const each of unset) {
       const outcome = ifMissing === 'problems' ? 'pass it in `env`, or write $$ for a dollar sign' : 'the empty text was used'

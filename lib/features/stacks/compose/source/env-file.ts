@@ -2,6 +2,7 @@
 
 import { type DecodedText, encodingHint } from '../../../../base/text/decode-text.js'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
+import { type Blank, blanksIn } from './blanks.js'
 import { type Environment, InterpolationError, interpolate, type LookUp, TooLongError, valueIn } from './interpolate.js'
 
 /** The variables that `parseEnvFile` has read, and the problems in its lines. */
@@ -32,6 +33,7 @@ export interface EnvVariable {
   readonly caveat?: string
   /** Unset variables that the value refers to. Each became the empty string. */
   readonly unset: readonly string[]
+  readonly blanks?: readonly Blank[]
 }
 
 export interface EnvText {
@@ -236,7 +238,13 @@ function evaluateAssignment(
   if (raw.kind === 'literal') return { name, line, value: raw.text, unset: [] }
   const result = interpolate(raw.text, lookUp)
   return result.ok
-    ? { name, line, value: result.text, unset: result.unset }
+    ? {
+        name,
+        line,
+        value: result.text,
+        unset: result.unset,
+        ...(result.unset.length > 0 && { blanks: blanksIn(raw.text, result.unset, lookUp, name) }),
+      }
     : { ...rejected(result.why), ...(result.isTooLong && { isTooLong: true }) }
 }
 

@@ -63,6 +63,7 @@ export function withShellValues(pairs: SourceMap, path: string, { variables, dia
     const { key, line } = entry
     const at = { path: pathTo(path, key), line }
     const text = variables.valueOf(key, at, diagnostics)
+    if (text === undefined) diagnostics.blanks.push({ variable: key, before: '', after: '', isInherited: true })
     const value = { ...entry.value, line, value: text ?? null, text: text ?? '' }
     diagnostics.budget.spend(totalBytesOf(value), at)
     return { ...entry, value }

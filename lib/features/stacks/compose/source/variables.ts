@@ -1,5 +1,6 @@
 import type { Note } from '../../../../model/stacks/note.js'
 import type { Diagnostics } from '../diagnostics.js'
+import { blanksIn } from './blanks.js'
 import { type EnvText, type EnvVariable, readEnvText, settingsAmong, valuesOf } from './env-file.js'
 import { type Environment, InterpolationError, interpolate, type LookUp, valueIn } from './interpolate.js'
 import type { ReferencedFiles } from './referenced-files.js'
@@ -85,6 +86,8 @@ export class Variables {
       diagnostics.problems.push({ ...at, why: result.why })
       return undefined
     }
+    const key = at.path.endsWith(']') ? undefined : /(?:\.(?:environment|labels)\.|\.(?=[^.]*$))(.*)/s.exec(at.path)?.[1]
+    diagnostics.blanks.push(...blanksIn(text, result.unset, this.lookUp, key))
     for (const name of result.unset) {
       this.missed.add(name)
       const outcome =
@@ -93,7 +96,16 @@ export class Variables {
       diagnostics[this.ifMissing].push({ ...at, why })
     }
     for (const name of requested) {
-      for (const unset of this.#unsetIn(name)) {
+      const { unset: used = [], blanks = [] } = this.#dotEnvEntry(name) ?? {}
+      // A value that has become empty as a whole leaves no text around it, except that of the file.
+      for (const blank of blanks)
+        diagnostics.blanks.push(
+          ...(blank.before + blank.after === '' ? blanksIn(text, [name], this.lookUp, key) : [blank]).map((each) => ({
+            ...each,
+            variable: blank.variable,
+          })),
+        )
+      for (const unset of used) {
         const why = `the value of ${name} in .env uses the variable ${unset}, which is not set; for a dollar sign write $$ there, or single quotes`
         diagnostics[this.ifMissing].push({ ...at, why })
       }
@@ -136,10 +148,10 @@ export class Variables {
     return file && { path: file.path, found: file.variables.get(name) }
   }
 
-  /** The unset variables that the `.env` value of `name` refers to. */
-  #unsetIn(name: string): readonly string[] {
-    if (this.#lookUpOverride(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
-    return this.#outside instanceof Variables ? this.#outside.#unsetIn(name) : []
+  /** The line of `.env` that gives `name` its value, if one does. */
+  #dotEnvEntry(name: string): EnvVariable | undefined {
+    if (this.#lookUpOverride(name) === undefined) return this.#find(name, this.#files)?.found
+    return this.#outside instanceof Variables ? this.#outside.#dotEnvEntry(name) : undefined
   }
 
   /** A hint at the first unparsable line of `.env`, which may have been meant to set the variable. */

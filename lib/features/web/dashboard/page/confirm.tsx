@@ -12,7 +12,7 @@ import { useRead } from './use-cluster.js'
 const labels = {
   scale: ['Scale', 'Tasks are started or stopped to reach this number of replicas.'],
   restart: ['Restart', 'Every task is replaced, as in a rolling update.'],
-  run: ['Run now', 'The job runs now, whatever its schedule. A run that is in progress is stopped first.'],
+  run: ['Run now', 'The job runs now, whatever its schedule, unless a run is in progress.'],
   promote: ['Promote', 'The canary’s version replaces the other tasks.'],
   abort: ['Abort', 'The canary is stopped, and the last good version is restored.'],
   resume: ['Resume', 'The paused rollout resumes and retries its failed replicas.'],
@@ -25,7 +25,7 @@ const labels = {
   startStack: ['Start', 'Every stopped service starts again, after its dependencies.'],
   rollback: ['Roll back', 'The tasks are replaced with that version, with its secrets and configs.'],
   rollbackStack: ['Roll back', 'Every service returns to that release. Services that were added since are removed.'],
-  drain: ['Drain', 'Its tasks move to other nodes. Tasks that fit nowhere else are stopped.'],
+  drain: ['Drain', 'Its tasks move to other nodes. The drain is refused if a task fits nowhere else, or would lose its files.'],
   activate: ['Activate', 'The node accepts new tasks again.'],
   retryJob: ['Retry', 'The job runs again, with all its attempts.'],
   retryAll: ['Retry all', 'Every dead-letter job in this queue is retried, including those on other pages.'],

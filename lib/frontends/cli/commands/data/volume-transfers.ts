@@ -38,6 +38,7 @@ export function addTransferCommands(volume: Command, withSession: WithSession): 
     .option(...to)
     .addOption(new Option('--cancel', 'cancel the move, snapshot or restore in progress').conflicts(['to', 'back']))
     .addOption(new Option('--back', 'switch back to the data that a move retained on the source node').conflicts('to'))
+    .option('--force', 'move even if a task also writes to a path of its host, which stays behind')
     .option(...detach)
     .action(withSession(withVolumeName(move)))
   add('transfers', 'list volume moves, snapshot transfers and restores')
@@ -185,7 +186,9 @@ function move(session: CliSession, name: string, flags: Flags): Promise<ExitCode
   const { to = '', cancel, back } = flags
   if (cancel) return follow(session, flags, (volumes) => volumes.cancel(name, session.call))
   if (to === '' && !back) throw invalidOption('to', 'name the node with --to NODE', undefined)
-  return follow(session, flags, (volumes, o) => (back ? volumes.moveBack(name, o) : volumes.move(name, to, o)))
+  return follow(session, flags, (volumes, o) =>
+    back ? volumes.moveBack(name, o) : volumes.move(name, to, { ...o, ...(flags.force && { force: true }) }),
+  )
 }
 
 function copy(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {

@@ -25,8 +25,11 @@ export function addVolumeCommands(program: Command, withSession: WithSession): v
   add('bind <volume> <node>', 'bind a volume to the node that has its data')
     .option('--empty', 'start with an empty volume if the node does not have the data')
     .action(withSession(withVolumeName(bind)))
-  add('rm <volume...>', 'remove unused volumes and delete their data; an unbound volume is deleted on every node')
-    .option('-f, --force', 'remove a volume even if its node is down or removed; its services restart with an empty volume')
+  add('rm <volume...>', 'remove unused volumes and delete their data')
+    .option(
+      '-f, --force',
+      'delete an unbound volume on several nodes, or give up one whose node is down or removed, so that its services restart empty',
+    )
     .action(withSession(remove))
   addTransferCommands(volume, withSession)
 }

@@ -2,7 +2,7 @@
  * `skein job`: lists, runs, suspends and resumes jobs. A job is a service whose tasks run to completion, once or on a cron
  * schedule. A "run" is one execution, and restarting the service starts a new one.
  */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import type { PastRun, Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
@@ -18,9 +18,10 @@ export function addJobCommands(program: Command, withSession: WithSession): void
     .addOption(allNamespacesOption())
     .action(withSession(list))
   add('runs <job>', 'list recent runs of a job, newest first').action(withSession(listRuns))
-  add('run <job>', 'run a job now, replacing any run in progress, and wait for the result')
+  add('run <job>', 'run a job now, unless a run is in progress, and wait for the result')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .option('--if-idle', 'if a run is in progress, wait for it instead of replacing it')
+    .option('--if-idle', 'if a run is in progress, wait for it (the default)')
+    .addOption(new Option('--force', 'stop a run in progress, and start over').conflicts('ifIdle'))
     .action(withSession(runNow))
   add('suspend <job>', 'suspend the schedule of a job; a run in progress continues').action(
     withSession((session, ref: string) => setSuspended(session, ref, { suspended: true })),
@@ -90,7 +91,7 @@ async function listRuns(session: CliSession, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function runNow(session: CliSession, ref: string, options: WaitFlags & { readonly ifIdle?: boolean }): Promise<ExitCode> {
+async function runNow(session: CliSession, ref: string, options: WaitFlags & { readonly force?: boolean }): Promise<ExitCode> {
   const service = await jobOf(session, ref)
   const { id, name, stopped, job } = service
   if (stopped) {
@@ -100,16 +101,16 @@ async function runNow(session: CliSession, ref: string, options: WaitFlags & { r
   if (job?.state === 'running') {
     const startedAt = job.runs?.[0]?.startedAt
     const run = `the run of ${name} that ${startedAt ? `started at ${timeText(startedAt)}` : 'is in progress'}`
-    if (options.ifIdle) {
-      session.output.print(`${run} continues; no new run was started`)
+    if (!options.force) {
+      session.output.print(`${run} continues; no new run was started, but --force would replace it`)
       // The kind `restart` makes `waitFor` wait for the run to finish, even if the job has a schedule.
       return waitFor(session, [service], options, 'restart')
     }
-    session.output.warn(`${run} is stopped, and the job starts over; --if-idle lets a run finish`)
+    session.output.warn(`${run} is stopped, and the job starts over`)
   }
   const { services } = await session.cluster()
   const restart = (o: { readonly ifVersion?: number } = {}) => services.restart(id, { ...session.call, ...o })
-  const started = !options.ifIdle
+  const started = options.force
     ? await restart()
     : await restart({ ifVersion: service.version }).catch((error: unknown) => {
         if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return undefined

@@ -185,8 +185,8 @@ async function warnOfInterruption(session: CliSession, ref: string, change: Edit
   const { services } = await session.cluster()
   const current = await services.get(ref, session.call)
   // Imported lazily because it loads the validation library.
-  const { interruptionWarnings } = await import('../../../../model/tasks/interruptions.js')
-  const texts = await interruptionWarnings([{ current, spec: change(current.spec) }], (specs) =>
+  const { admitInterruptions } = await import('../../../../model/tasks/interruptions.js')
+  const texts = await admitInterruptions([{ current, spec: change(current.spec) }], (specs) =>
     services.planAll(specs, session.call),
   )
   for (const text of texts) session.output.warn(text)

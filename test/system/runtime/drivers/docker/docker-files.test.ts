@@ -131,7 +131,7 @@ t.test("a task's changes in a writable mount are kept, and everything else follo
   t.match(await deploy(source), /\.\/conf holds more than 100 MiB, the limit; it is not uploaded, and the tasks keep their copy/)
 
   const [task] = await running('rw_app')
-  await nodes.drain(task?.node ?? '', { wait: true, timeoutMs: 0 })
+  await nodes.drain(task?.node ?? '', { wait: true, timeoutMs: 0, force: true })
   await eventually('the task waits for its data', async () => /skein-files\/rw\/conf/.test((await tasks.why('rw_app.1')).text))
   await nodes.activate(task?.node ?? '')
   await stacks.remove('rw')

@@ -137,7 +137,7 @@ t.test('a drain does not say that a completed job waits', async (t) => {
     mounts: [{ type: 'volume', source: 'seeds', target: '/data' }],
   } as const
   await client.services.create({ name: 'seed', task, mode: { job: {} } }, { wait: true })
-  const { text } = await cliOf(peerDir)('node drain a --detach')
+  const { text } = await cliOf(peerDir)('node drain a --detach --force')
   await client.nodes.activate('a')
   t.match(text, 'a later run of the job would need that node')
 })

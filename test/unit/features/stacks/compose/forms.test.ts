@@ -87,7 +87,7 @@ t.test('short, long and legacy forms of a Compose key mean the same', (t) => {
 
 t.test('an empty section is treated as absent', (t) => {
   const { services, findings } = read('services: {a: {command: x, ports: }}\nnetworks:\nvolumes:\nsecrets:\nconfigs:')
-  t.strictSame(findings, { problems: [], notHonoured: [], warnings: [] })
+  t.strictSame(findings, { problems: [], notHonoured: [], warnings: [], blanks: [] })
   t.equal(services.length, 1)
   t.end()
 })

@@ -25,7 +25,7 @@ export const dataRows: readonly Row[] = [
     remedy: /skein node activate/,
     async cause(scene) {
       await startDatabase(scene)
-      await scene.peer.nodes.drain('h1')
+      await scene.peer.nodes.drain('h1', { force: true })
       scene.values.NODE = 'h2'
     },
     cures: ['node activate', 'volume move'],
