@@ -101,6 +101,8 @@ export const capabilities = {
   lastingDeadJobs: 11,
   /** A node's proxy passes connections to a task that declares only the variable `PORT`. */
   envPorts: 11,
+  /** Remembering the last backup of a database in an image's VOLUME. */
+  databaseBackups: 11,
   /** Marks that record what the services of a release did. */
   releaseMarks: 11,
   /** Records of the images that a deploy has built before its release. */

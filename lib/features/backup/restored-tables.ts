@@ -193,7 +193,7 @@ function markVolumesLost(tables: Tables, { volumes, withoutData }: BackupRunInfo
     return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
   }
   for (const { id } of [...tables.dataCopies()]) tables.write({ kind: 'spare', key: id, record: undefined })
-  // The backup lists automatic volumes as left out. A host that still has one gives it to the same replica again.
+  // The backup lists automatic volumes as left out, except databases. A host that still has one gives it to the same replica again.
   for (const { name } of [...tables.automaticVolumes()]) tables.write({ kind: 'volume', key: name, record: undefined })
   for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {
     const isEmpty = !hasData || awaits === 'creation' || withoutData.includes(name)

@@ -114,7 +114,7 @@ const fates: Readonly<Record<PlaceKind, Row>> = {
   directory: { ...boundDataFates, purge: 'kept' },
   image: imageVolumeFates,
   /** An image's VOLUME of a single replica, which holds a database. */
-  database: { ...imageVolumeFates, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits' },
+  database: { ...imageVolumeFates, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits', backup: 'kept' },
   /** An image's VOLUME inside a named volume or a created path. */
   inner: { ...boundDataFates, 'start-first': 'retired', remove: 'retired' },
   anonymous: { ...always('retired'), purge: 'erased', snapshot: 'named', backup: 'named' },

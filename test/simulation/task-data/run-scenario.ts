@@ -204,8 +204,11 @@ async function checkCopy({ site, cluster, host, container }: Scene, operation: D
   const view = site.leader?.peer?.manager.store.view() ?? assert.fail('no leader')
   const binding = savedBindings(view).find((name) => sourceOf(name) === container.source)
   const isNamed = omissionsOf(view).some(({ mount }) => mount === '/data')
+  // Scheduled snapshots leave out a database that backups hold.
+  if (operation === 'snapshot' && binding !== undefined && view.volume(binding)?.automatic) return assert.equal(planned, 'named')
   assert.deepEqual([binding !== undefined, isNamed], [planned === 'kept', planned === 'named'], 'invariant 4')
-  for (const { name } of view.automaticVolumes()) assert(!isSaved(view, name), 'no backup pauses for an automatic binding')
+  for (const { name, automatic } of view.automaticVolumes())
+    assert.equal(isSaved(view, name), automatic?.hold === 'database', 'a backup pauses for no automatic binding but a database')
   if (operation === 'backup' || binding === undefined) return
   await cluster.volumes.copy(binding, { wait: true })
   assert(

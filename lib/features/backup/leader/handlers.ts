@@ -103,7 +103,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
   }
   const names = savedBindings(view).filter((name) => !deleted.includes(name))
   const skipped = skippedData(view)
-  const { files, leftOut: ofFiles } = plannedFiles(view)
+  const files = plannedFiles(view)
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
@@ -128,7 +128,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
     ],
     ...(skipped.length > 0 && { skipped }),
     pauses: pausedTasks(view, names),
-    leftOut: [...omissionsOf(view, imagePaths).map(({ isWritten: _, ...omission }) => omission), ...ofFiles],
+    leftOut: omissionsOf(view, imagePaths).map(({ isWritten: _, ...omission }) => omission),
     ...(files.length > 0 && { files }),
   }
 }

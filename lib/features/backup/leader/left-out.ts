@@ -32,7 +32,6 @@ const anonymous = { why: 'it is an anonymous volume', cure: giveMode }
 
 const reasons: Partial<Record<PlaceKind, Reason>> = {
   image: ofImage,
-  database: { ...ofImage, why: "the image's own VOLUME holds a database, and has no backup mode" },
   unknown: { why: 'no node that knows the VOLUME paths of its image has responded', cure: mountNamed },
   anonymous,
   'compose-anonymous': anonymous,

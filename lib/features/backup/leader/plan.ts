@@ -35,9 +35,8 @@ import { errexitAdvice, ignoresFailures } from './script-risks.js'
  */
 export function isSaved(view: StoreView, name: string, modeOf = backupModesOf(view)): boolean {
   if (modeOf(name).mode === 'skip') return false
-  // Skip volumes that skein bound automatically so that they move with a task's other data. Backing them up would add a pause
-  // that nobody has asked for.
-  if (view.volume(name)?.automatic !== undefined) return false
+  // Of the volumes that skein bound automatically, only a database is worth a pause that nobody has asked for.
+  if ((view.volume(name)?.automatic?.hold ?? 'database') !== 'database') return false
   // Data that is still awaiting a restore counts as required. Otherwise a backup without it would be complete, and retention
   // would delete the backups that have it.
   if (view.volume(name)?.awaits === 'restore') return true
@@ -49,7 +48,9 @@ export function isSaved(view: StoreView, name: string, modeOf = backupModesOf(vi
 /** The names of the bindings that a backup must include. Left-over data belonged to a removed replica of a restored cluster. */
 export function savedBindings(view: StoreView): readonly string[] {
   const [leftOver, modeOf] = [leftOverData(view), backupModesOf(view)]
-  return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name, modeOf) && !leftOver.has(name))
+  return [...view.volumes(), ...view.automaticVolumes()]
+    .map(({ name }) => name)
+    .filter((name) => isSaved(view, name, modeOf) && !leftOver.has(name))
 }
 
 /**

@@ -1,15 +1,16 @@
 /**
  * Backs up project files: the host paths of a Compose-mode stack's project that its services mount read-only. The leader decides
- * which to save, and reads them from the stack's node. Unreadable files are reported, but never fail a backup.
+ * which to save, and reads them from the stack's node. Unreadable files of a stack that is up are listed as a problem. Those of
+ * a stack that is down make the backup incomplete.
  */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { checksumOfFiles, knownBackups } from '../../../model/data/known-backups.js'
-import { projectFilesOf } from '../../../model/data/project-files.js'
+import { isWithin } from '../../../model/data/transfer.js'
 import { dataOf } from '../../../model/data/volume.js'
-import type { StackRef } from '../../../model/stacks/stack-node.js'
+import { modeLabels } from '../../../model/stacks/stack-mode.js'
+import { composeStackOf, type StackNode, type StackRef } from '../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { FilesItem, LeftOut, RunFiles } from '../../../protocol/contract/data/off-site.js'
 import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
@@ -17,58 +18,73 @@ import {
   composeStacks,
   membersOf,
   type ProjectPath,
+  projectPathsAmong,
   projectPathsOf,
   stackNodeOf,
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../../runtime/files/mirror-to-tar.js'
-import { readFiles } from '../../volumes/stacks/read-files.js'
+import { readFiles, stateOfFiles } from '../../volumes/stacks/read-files.js'
 import { plannedIn } from '../../volumes/transfers/adopt.js'
 import { throwIfAborted } from '../off-site/target.js'
 
 const reasonCharsMax = 300
 
-/** The project files that a backup saves, and those of services that are down, which it leaves out. */
-export function plannedFiles(view: StoreView): { readonly files: readonly RunFiles[]; readonly leftOut: readonly LeftOut[] } {
-  const all = composeStacks(view).flatMap((stack) =>
-    projectPathsOf(view, stack).flatMap((project) => (project.isSkipped ? [] : { stack, project })),
-  )
-  const files = all.map(({ stack, project }) => ({
-    stack: stack.stack,
-    ...inNamespace(stack.namespace),
-    path: project.path,
-    services: membersOf(view, stack).map(({ spec }) => spec.name),
-    mounts: project.mounts.map(({ service, target }) => ({ service: service.spec.name, mount: target })),
-  }))
-  return {
-    files,
-    leftOut: filesOfRemoved(view).map(({ retained, source, target }) => ({
-      ...inNamespace(retained.namespace),
-      service: retained.name,
-      mount: target,
-      why: `${source} is a project path of a service that is down`,
-      cure: 'back it up on its host, or use skein compose stop instead of down',
-    })),
-  }
+/** A project path to save, and the node that has it. */
+interface SavedPath {
+  readonly stack: Pick<StackNode, 'stack' | 'namespace' | 'node'>
+  readonly project: ProjectPath
+  /** The names of the stack's services. */
+  readonly services: readonly string[]
+  readonly isDown?: true
 }
 
-/** `compose down` keeps a stack's volumes in backups, but no service mounts its project files any more. */
-export function filesOfRemoved(view: StoreView) {
-  const removed = [...view.retainedServices()].flatMap((retained) =>
-    retained.removed === undefined
-      ? []
-      : { retained, removedSpec: retained.removed, ...plannedIn(view, namespaceOf(retained), '', retained.removed) },
-  )
-  // Only stacks that still have data are reported. The service is gone, so look up the volumes of replica 1 without a service id.
-  const withData = removed.filter(({ spec }) => dataOf(spec, '', 1).some(({ name }) => view.volume(name)?.hasData))
-  const stacks = new Set(withData.map(({ retained }) => stackKey(retained)))
-  return removed.flatMap(({ retained, removedSpec, spec }) =>
-    (stacks.has(stackKey(retained)) ? projectFilesOf(spec) : [])
-      .filter(({ target }) => mountBackupAt(removedSpec, target)?.mode !== 'skip')
-      .map((file) => ({ ...file, retained })),
-  )
+/** The project files that a backup saves. */
+export function plannedFiles(view: StoreView): readonly RunFiles[] {
+  return savedPaths(view).flatMap(({ stack, project, services, isDown }) => {
+    if (project.isSkipped) return []
+    const mounts = project.mounts.map(({ service, target }) => ({ service: service.spec.name, mount: target }))
+    return {
+      stack: stack.stack,
+      ...inNamespace(stack.namespace),
+      path: project.path,
+      services,
+      mounts,
+      ...(isDown && { isDown }),
+    }
+  })
+}
+
+function savedPaths(view: StoreView): readonly SavedPath[] {
+  const mounted = composeStacks(view).flatMap((stack) => {
+    const services = membersOf(view, stack).map(({ spec }) => spec.name)
+    return projectPathsOf(view, stack).map((project) => ({ stack, project, services }))
+  })
+  const isMounted = ({ stack, project }: SavedPath): boolean =>
+    mounted.some((each) => stackKey(each.stack) === stackKey(stack) && isWithin(project.path, each.project.path))
+  return [...mounted, ...pathsOfRemoved(view).filter((each) => !isMounted(each))]
+}
+
+/** `compose down` keeps a stack's volumes in backups, and so the project files that its services need with them. */
+function pathsOfRemoved(view: StoreView): readonly SavedPath[] {
+  const removed = [...view.retainedServices()].flatMap(({ removed, stack, namespace }) => {
+    if (removed === undefined || composeStackOf(removed) === undefined) return []
+    const service = { id: '', spec: removed, ...inNamespace(namespace) }
+    return { of: { stack, ...inNamespace(namespace) }, service, spec: plannedIn(view, namespaceOf(service), '', removed).spec }
+  })
+  return [...new Map(removed.map(({ of }) => [stackKey(of), of]))].flatMap(([key, of]) => {
+    const own = removed.filter((each) => stackKey(each.of) === key)
+    // The services are gone, so look up the volumes of replica 1 without a service id.
+    const data = own.flatMap(({ spec }) => dataOf(spec, '', 1)).find(({ name }) => view.volume(name)?.hasData)
+    if (data === undefined) return []
+    const node =
+      stackNodeOf(view, of)?.node ?? volumeOwnerOf(view, data.name)?.nodeName ?? own[0]?.spec.labels[modeLabels.node] ?? ''
+    const services = own.map(({ spec }) => spec.name)
+    return projectPathsAmong(own).map((project) => ({ stack: { ...of, node }, project, services, isDown: true as const }))
+  })
 }
 
 /** The mounts of the project files that the last backup could not read. Pure. */
@@ -91,17 +107,23 @@ export async function* archiveFiles(
   signal: AbortSignal,
 ): AsyncGenerator<FilesItem> {
   const { store } = deps
-  const [stack, project] = [stackNodeOf(store.view(), of), projectPathsOf(store.view(), of).find((each) => each.path === path)]
+  const found = savedPaths(store.view()).find((each) => stackKey(each.stack) === stackKey(of) && each.project.path === path)
+  const { stack, project, isDown } = found ?? {}
   if (stack === undefined || project === undefined)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${path} is no longer mounted`, { kind: 'volume', ref: path })
   const omissions: string[] = []
   let why: string | undefined
+  let isGone = false
   try {
     const node = store.view().nodeByName(stack.node)
+    isGone = node === undefined
     if (node === undefined) throw new PermanentMirrorError(`${stack.node} is gone`)
     // The node is still waiting for these files. Saving an empty directory instead would let retention delete the backups that
     // have them.
-    if (stack.awaited.includes(path)) throw new PermanentMirrorError(`${node.name} lacks it`)
+    isGone = isDown
+      ? node.state === 'ready' && (await stateOfFiles(deps, node.id, path)) === 'missing'
+      : stackNodeOf(store.view(), of)?.awaited.includes(path) === true
+    if (isGone) throw new PermanentMirrorError(`${node.name} lacks it`)
     for await (const change of tarOf(readFiles(deps, node, project, signal), new Uint8Array())) {
       if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
       if (change.type === 'warning') omissions.push(`${path}: ${change.text}`)
@@ -110,9 +132,11 @@ export async function* archiveFiles(
     throwIfAborted(signal)
     why = `the project path ${path} cannot be read: ${messageOf(error).slice(0, reasonCharsMax).toWellFormed()}`
   }
-  if (why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
+  if (!isDown && why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
     await store.submit([{ op: 'stackNode.filesRead', ...of, path, ...(why && { why }) }], { by: 'leader', signal })
-  yield why === undefined ? { type: 'archived', omissions } : { type: 'unsaved', why, cure: remedyOf(store.view(), of, path) }
+  yield why === undefined
+    ? { type: 'archived', omissions }
+    : { type: 'unsaved', why, cure: remedyOf(store.view(), of, path), isGone }
 }
 
 function remedyOf(view: StoreView, of: StackRef, path: string): string {

@@ -22,7 +22,7 @@ import { type ObjectStore, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
 import { forgetOps, lostBackups } from './known-ops.js'
 import { neededOutputs, savedBindings } from './plan.js'
-import { filesOfRemoved } from './project-files.js'
+import { plannedFiles } from './project-files.js'
 import { guardedTarget, type StoredTarget, trackedTarget, unsealTarget } from './stored-target.js'
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
@@ -144,7 +144,7 @@ class ScheduleRound {
     const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
     const bindings = savedBindings(store.view())
     const volumes = [...bindings.map((binding) => checksumOf({ binding })), ...neededOutputs(store.view(), bindings)]
-    const down = filesOfRemoved(store.view()).map(({ retained, source }) => checksumOfFiles({ ...retained, path: source }))
+    const down = plannedFiles(store.view()).flatMap((each) => (each.isDown ? checksumOfFiles(each) : []))
     // For each current volume, command output and project path, the newest backup that contains it is kept whatever its age.
     const needed = newestHolders(here, [...projectChecksums(store.view()), ...down, ...volumes]).map(({ run }) => run)
     const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })

@@ -212,13 +212,13 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   // All lanes end before the caller deletes the objects of a failed backup.
   await Promise.all(writers.map((own) => work(own).catch((error: unknown) => failed.abort(error))))
   if (failed.signal.aborted) throw failed.signal.reason
-  const { files, unsaved, omissions } = await saveProjectFiles(outer, writer, second.files ?? [])
+  const { files, unsaved, lacking, omissions } = await saveProjectFiles(outer, writer, second.files ?? [])
   return {
     volumes: [...saved.values()].sort((a, b) => a.group - b.group),
     ...(misplaced.length > 0 && { misplaced }),
     ...(files.length > 0 && { files }),
     withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
-    missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)),
+    missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)).concat(lacking),
     leftOut: [...leftOutBy(second), ...unsaved],
     ...(skipped && { skipped }),
     warnings: [...warnings, ...omissions],
@@ -233,10 +233,11 @@ interface GroupAttempt {
   misplaced: Omit<ManifestVolume, 'group'>[]
 }
 
-/** A path that cannot be read is left out, and does not make the run incomplete. */
+/** A path that cannot be read is left out. It makes the run incomplete only if its stack is down. */
 async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, planned: readonly RunFiles[]) {
   const [files, unsaved, omissions] = [[] as SavedFiles[], [] as LeftOut[], [] as string[]]
-  for (const { mounts, services, ...path } of planned) {
+  const lacking: BackupManifest['missing'][number][] = []
+  for (const { mounts, services, isDown, ...path } of planned) {
     const read = async () => {
       for await (const item of deps.caller.stream('backups.files', path, deps.signal)) {
         if (item.type !== 'data') return item
@@ -247,8 +248,13 @@ async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, plann
     const outcome = await readWithRetries(deps, writer, read).catch((error: unknown) => {
       throwIfAborted(deps.signal)
       if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
-      return { type: 'unsaved', why: messageOf(error), cure: 'back up again' } as const
+      return { type: 'unsaved', why: messageOf(error), cure: 'back up again', isGone: false } as const
     })
+    if (outcome.type === 'unsaved' && isDown && !outcome.isGone) {
+      const why = `${outcome.why}; to leave it out, deploy ${path.stack} with the backup mode skip for it`
+      lacking.push({ binding: path.path, ...inNamespace(path.namespace), name: path.path, why })
+      continue
+    }
     if (outcome.type === 'unsaved') {
       unsaved.push(...mounts.map((each) => ({ ...inNamespace(path.namespace), ...each, why: outcome.why, cure: outcome.cure })))
       continue
@@ -258,7 +264,7 @@ async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, plann
     omissions.push(...outcome.omissions)
     deps.emit?.({ type: 'saved', volume: labelOf({ ...path, name: path.path }), sizeBytes: archive.sizeBytes })
   }
-  return { files, unsaved, omissions }
+  return { files, unsaved, lacking, omissions }
 }
 
 async function saveGroup(

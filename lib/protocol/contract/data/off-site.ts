@@ -224,13 +224,16 @@ export interface RunFiles {
   /** All services of the stack. */
   readonly services: readonly string[]
   readonly mounts: readonly Pick<LeftOut, 'service' | 'mount'>[]
+  /** No service mounts it, so no problem would report that backups lack it. */
+  readonly isDown?: true
 }
 
 /** The pieces of one archive, and then the outcome. @internal */
 export type FilesItem =
   | { readonly type: 'data'; readonly bytes: Uint8Array }
   | { readonly type: 'archived'; readonly omissions: readonly string[] }
-  | ({ readonly type: 'unsaved' } & Pick<LeftOut, 'why' | 'cure'>)
+  // `isGone`: the path no longer exists, so there is nothing to save.
+  | ({ readonly type: 'unsaved'; readonly isGone?: boolean } & Pick<LeftOut, 'why' | 'cure'>)
 
 /** @internal */
 export interface RunPlan extends Omit<BackupPlan, 'volumes' | 'projectFiles'> {

@@ -170,20 +170,28 @@ t.test('a drain with moveVolumes moves the stack, except a service that has its 
   t.strictSame([contentsOf(h2), h2.started.toSorted()], [data, ['shop_cache', 'shop_db', 'shop_web']])
 })
 
-t.test('a backup of a stack that is down names the project files that it lacks', async (t) => {
-  const { client, dir, target } = await setUp(t)
+t.test('a backup of a stack that is down holds its project files, or is incomplete', async (t) => {
+  const { client, h1, dir, target } = await setUp(t)
   await client.stacks.remove('shop', { keepHistory: true })
-  const { leftOut } = await client.backups.run(target)
-  t.match(leftOut, [
-    { service: 'shop_web', mount: '/html', why: `${dir}/html is a project path of a service that is down` },
-    { service: 'shop_web', mount: '/web.conf' },
-  ])
+  const { name, leftOut, projectFiles } = await client.backups.run(target)
+  t.strictSame([leftOut, projectFiles], [[], [`${dir}/html`, `${dir}/web.conf`]])
+  rmSync(h1.at(`${dir}/web.conf`))
+  t.match((await client.backups.run(target)).leftOut, [{ mount: '/web.conf', why: /h1 lacks it/ }], 'nothing is left to save')
+  truncateSync(h1.at(`${dir}/html/index.html`), 101 * 2 ** 20)
+  await t.rejects(client.backups.run(target), { detail: { reason: 'backup-incomplete' }, message: /html.*the limit/ })
+  truncateSync(h1.at(`${dir}/html/index.html`), 1)
+
+  await client.stacks.deploy(projectIn(dir, services), { wait: false })
+  rmSync(h1.at(`${dir}/web.conf`), { force: true, recursive: true })
+  await client.rebuild.restoreVolume(`${dir}/web.conf`, { ...target, run: name })
+  t.equal(h1.read(`${dir}/web.conf`), 'listen')
 })
 
 t.test('retention keeps the last backup with the project files of a stack that is down', async (t) => {
   const { client, h1, dir, target } = await setUp(t)
   const last = await client.backups.run(target)
   await client.stacks.remove('shop', { keepHistory: true })
+  rmSync(h1.at(`${dir}/web.conf`))
   await client.backups.schedule({ ...target, cron: '* * * * * *', prune: false })
   const names = () => pass(5_000).then(async () => (await client.backups.list()).map(({ name }) => name))
   await eventually('more backups exist than the cluster records', async () => (await names()).length > 32)
@@ -191,6 +199,7 @@ t.test('retention keeps the last backup with the project files of a stack that i
   await eventually('retention has run', async () => (await names()).length <= 2)
   t.ok((await names()).includes(last.name))
 
+  h1.write(`${dir}/web.conf`, '')
   await client.stacks.deploy(projectIn(dir, services))
   rmSync(h1.at(`${dir}/web.conf`))
   await client.rebuild.restoreVolume(`${dir}/web.conf`, { ...target, run: last.name })

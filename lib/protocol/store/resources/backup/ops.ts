@@ -56,11 +56,13 @@ export const backupOps = {
     const outputs = supports(draft.tables.cluster, 'lastOutputs')
       ? volumes.map(({ name }) => checksumOfOutput({ binding: name }))
       : []
+    const automatic = supports(draft.tables.cluster, 'databaseBackups') ? [...draft.tables.automaticVolumes()] : []
+    const databases = automatic.filter((each) => each.automatic?.hold === 'database')
     const needed = [
       ...projectChecksums(draft.tables),
       ...down,
       ...outputs,
-      ...volumes.map(({ name }) => checksumOf({ binding: name })),
+      ...[...volumes, ...databases].map(({ name }) => checksumOf({ binding: name })),
     ]
     const was = draft.tables.backupHistory()
     draft.write({

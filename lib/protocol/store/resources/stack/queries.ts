@@ -32,7 +32,7 @@ import { stackKey } from './rows.js'
 export interface ProjectPath {
   readonly path: string
   /** The mounts of the path, and of paths inside it. */
-  readonly mounts: readonly { readonly service: Service; readonly target: string }[]
+  readonly mounts: readonly { readonly service: Pick<Service, 'namespace' | 'spec'>; readonly target: string }[]
   /** The bound directories inside it, which are moved and backed up by themselves. */
   readonly inner: readonly string[]
   /** All its mounts have the backup mode `skip`. */
@@ -110,6 +110,12 @@ export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectP
     const spec = view.spec(service.id, service.specVersion)
     return spec === undefined ? [] : { service, spec }
   })
+  return projectPathsAmong(specs)
+}
+
+export function projectPathsAmong(
+  specs: readonly { readonly service: Pick<Service, 'id' | 'namespace' | 'spec'>; readonly spec: ResolvedServiceSpec }[],
+): readonly ProjectPath[] {
   // The host directories that get a binding, as each service's first replica mounts them.
   const bound = specs.flatMap(({ service, spec }) =>
     dataOf(spec, service.id, 1).flatMap(({ source, binds }) => (binds && isPath(source) ? source : [])),
