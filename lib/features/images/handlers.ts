@@ -84,6 +84,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
         push,
         logins: Object.fromEntries(logins),
         ...owner,
+        ...(store.view().namespace(owner.namespace ?? '')?.blockMetadata && { blocksMetadata: true }),
         ...(isStored && { store: { ...(last && { last }) } }),
         ...(owner.namespace === undefined && { helped: [...registries, ...(push ? [registry] : [])] }),
       }

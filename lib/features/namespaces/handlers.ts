@@ -34,7 +34,9 @@ export function namespaceHandlers(
   const detailOf = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
   return {
     'namespaces.create': async ({ name, labels, settings: input = {}, adopt }, context) => {
-      const settings = checkSettings(input, quotas)
+      const checked = checkSettings(input, quotas)
+      // The default is stored, because a namespace of an earlier release that lacks the setting is not blocked.
+      const settings = { ...checked, blockMetadata: checked.blockMetadata ?? true }
       const id = adopt ?? idFrom(context.requestId)
       const create = {
         op: 'namespace.create',
@@ -49,9 +51,7 @@ export function namespaceHandlers(
       await submit([create, ...adopted], context)
       // Tell the caller about volumes that an earlier namespace of this name has left on the nodes.
       const earlier = earlierData(view(), responses).get(name)
-      const isUndecided = settings.blockMetadata === undefined && engines.nodes().length > 0
-      const warning = `in a cloud, the containers of ${name} can reach the metadata service, which may hold credentials or a join string; block it with skein namespace update ${name} --block-metadata`
-      return { ...detailOf(name), ...(earlier && { earlier }), ...(isUndecided && { warning }) }
+      return { ...detailOf(name), ...(earlier && { earlier }) }
     },
     'namespaces.get': async ({ name }, { principal }) => {
       rejectForeign(principal, name, 'namespaces.get')

@@ -10,6 +10,7 @@ import type { CliDeps } from './deps.js'
 export interface EngineFlags {
   readonly docker?: string | false
   readonly allowPrivileged?: boolean
+  readonly allowUnisolated?: boolean
   readonly addressPool?: readonly string[]
   readonly credentialHelper?: readonly string[]
   readonly keepTasks?: boolean
@@ -21,6 +22,7 @@ export function addEngineFlags(command: Command): Command {
     .option('--docker <socket>', 'Docker socket (default: DOCKER_HOST, or a standard location if one exists)')
     .option('--no-docker', 'do not run containers, even if Docker is available')
     .option('--allow-privileged', 'allow privileged containers on this node')
+    .option('--allow-unisolated', "run namespaces' containers even if this node cannot write their firewall rules")
     .option(
       '--address-pool <range>',
       'address pool for networks, such as 10.208.0.0/12; may be repeated',
@@ -60,6 +62,7 @@ export async function engineOptions(deps: CliDeps, flags: EngineFlags, dir: stri
       dockerDriver({
         socket,
         allowPrivileged,
+        ...(flags.allowUnisolated && { allowUnisolated: true }),
         ...(addressPools && { addressPools }),
         ...(helpers && { credentialHelpers: Object.fromEntries(helpers) }),
       }),

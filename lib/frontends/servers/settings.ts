@@ -16,7 +16,7 @@ export interface ServerSettings {
 }
 
 export const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory'
-const switches = ['allow-privileged', 'trusted-network']
+const switches = ['allow-privileged', 'allow-unisolated', 'trusted-network']
 /** These variables belong to one server, and a change would lock its peer out. */
 const ownVariables = ['SKEIN_JOIN', 'SKEIN_DIR', 'SKEIN_PASSPHRASE']
 /** systemd reads lines of up to a megabyte. No setting needs nearly this much. */

@@ -2,7 +2,7 @@
 export const sharedFlags: readonly string[] = [
   ...['acme-email', 'acme-directory', 'acme-eab-kid', 'acme-dns-command', 'acme-dns-timeout', 'acme-dns-wait'],
   ...['http-port', 'https-port', 'http', 'trusted-proxy', 'trusted-network', 'log-keep', 'log-size'],
-  ...['allow-privileged', 'address-pool', 'credential-helper'],
+  ...['allow-privileged', 'allow-unisolated', 'address-pool', 'credential-helper'],
 ]
 
 /** The shared flags that may have several values. */

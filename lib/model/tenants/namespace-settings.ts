@@ -51,7 +51,7 @@ export interface NamespaceSettings {
   readonly priorityMax?: number
   /** Its part of a full cluster, relative to other namespaces. Default 1, which is also the weight of `default`. */
   readonly weight?: number
-  /** Keeps its containers from reaching a cloud's metadata service. Default false. */
+  /** Keeps its containers and builds from reaching a cloud's metadata service. A new namespace gets true. */
   readonly blockMetadata?: boolean
 }
 

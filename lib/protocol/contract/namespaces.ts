@@ -159,7 +159,7 @@ const byName = v.strictObject({ name: shortText })
 export const namespaceMethods = {
   'namespaces.create': defineMethod({
     params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),
-    // `warning` is set if the cluster runs containers and `blockMetadata` was left out.
+    // Only a leader of 0.10.0 sets `warning`: it does not block the metadata service by default.
     result: returns<NamespaceDetail & { readonly warning?: string }>(),
     target: ['name'],
     access: 'operators',

@@ -17,6 +17,8 @@ export interface NetworkBridge {
   readonly isShared?: boolean
   /** The network is isolated in a namespace. Its containers reach other bridges and the nodes only on public ports. */
   readonly isWalled?: boolean
+  /** For the network of a namespace's builds, which has no services to say so: a cloud's metadata service is out of reach. */
+  readonly blocksMetadata?: boolean
   /** The engine drops packets between the bridge's containers, so they reach each other only through the proxy. */
   readonly separatesContainers?: boolean
 }

@@ -116,6 +116,8 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
       readonly store?: { readonly last?: SavedBuild }
       /** The registries for which the node may ask its credential helpers. */
       readonly helped?: readonly string[]
+      /** The namespace keeps the build's commands from reaching a cloud's metadata service. */
+      readonly blocksMetadata?: boolean
       /** The credentials that the build may use, by registry. */
       readonly logins: Readonly<Record<string, Credentials>>
     },

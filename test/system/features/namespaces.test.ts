@@ -3,6 +3,7 @@
  * 10.99.0.1 and 10.99.0.2. Neither may reach the other's DNS names, addresses, data or images.
  */
 import '../../support/short-watch.js'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -140,6 +141,27 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
   for (const client of [north, admin])
     t.match(await client.why('http://north.test/'), { steps: [{}, {}, { text: /goes to service shop_web/ }] })
   t.notMatch(JSON.stringify((await north.why('http://south.test/')).steps), /shop_web/)
+})
+
+t.test("a tenant's containers and builds reach a metadata service only if the namespace allows it", async (t) => {
+  // The lab has no route to the outside, so the address can only lead to this mock.
+  const address = '169.254.169.254'
+  execFileSync('ip', ['addr', 'add', `${address}/32`, 'dev', 'lab'])
+  for (const machine of ['m1', 'm2']) execFileSync('ip', ['-n', machine, 'route', 'add', address, 'dev', 'eth0'])
+  const mock = createServer((_request, response) => response.end()).listen(8169, address)
+  t.teardown(() => void mock.close())
+  await once(mock, 'listening')
+  const west = await tenant('west')
+  await west.services.create(serving('probe', {}), { wait: true })
+  const target = `${address} 8169`
+  const build = (command: string) =>
+    west.images.build({ image: 'probe', context: { Dockerfile: `FROM ${busybox}\nRUN ${command} -w 1 ${target} -e true` } })
+  t.strictSame(await reachedBy(west, 'probe', [target]), [])
+  await t.resolves(build('! nc'))
+  await admin.namespaces.update('west', { blockMetadata: false })
+  await eventually('the container reaches it', async () => (await reachedBy(west, 'probe', [target])).length === 1)
+  await t.resolves(build('nc'))
+  await west.services.remove('probe', { wait: true })
 })
 
 t.test('a tenant runs and builds on only the images that it built or may pull', { timeout: 300_000 }, async (t) => {

@@ -95,8 +95,8 @@ function addAmounts(command: Command): Command {
     )
     .option('--priority-max <number>', 'maximum service priority (default: 0)', integer)
     .option('--weight <number>', 'share of capacity when the cluster is full, relative to other namespaces (default: 1)', weight)
-    .option('--block-metadata', "keep containers from reaching a cloud's metadata service")
-    .option('--no-block-metadata', 'let containers reach it, as by default, without a warning')
+    .option('--block-metadata', "keep containers and builds from reaching a cloud's metadata service, as a new namespace does")
+    .option('--no-block-metadata', 'let them reach it')
 }
 
 function collectCommaSeparated(text: string, before: readonly string[] = []): readonly string[] {

@@ -18,6 +18,7 @@ import type { RetentionUpdate } from '../../../model/stacks/container-reuse.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, Unit } from '../driver.js'
 import { assertCanRunTask, missingControllersOf } from './admit.js'
+import type { BuildJob } from './build/builders.js'
 import { ContainerGuard, pausedByLastPeer } from './container-guard.js'
 import { ContainerUnit } from './container-unit.js'
 import {
@@ -210,11 +211,19 @@ export class DockerDriver {
   }
 
   /** The builds of a namespace share a network. Its name has a dot, so it cannot clash with a user's network. */
-  async withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void> {
+  async withBuildNetwork(
+    owner: Scoped,
+    { build, blocksMetadata = false }: Pick<BuildJob, 'build' | 'blocksMetadata'>,
+    work: (network: string) => Promise<void>,
+  ): Promise<void> {
     const networks = [{ id: `${owner.namespaceId}.builds`, name: 'skein.builds' }]
     const user = { id: build, service: 'build', spec: { ...owner, networks } }
     try {
-      const joined = await this.#networks.dns.join(user, await this.#networks.bridges.join(user), await this.#watch.ready())
+      const attached = (await this.#networks.bridges.join(user)).map(({ bridge, ...network }) => ({
+        ...network,
+        ...(bridge && { bridge: { ...bridge, blocksMetadata } }),
+      }))
+      const joined = await this.#networks.dns.join(user, attached, await this.#watch.ready())
       await work((joined.networks[0] as NetworkAttachment).name)
     } finally {
       await this.#tracked(this.#leave(user))

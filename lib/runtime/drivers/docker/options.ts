@@ -14,6 +14,8 @@ export interface DockerDriverOptions {
   readonly socket?: string | undefined
   /** Whether this node runs containers with `container.privileged`. Default false. */
   readonly allowPrivileged?: boolean | undefined
+  /** Whether this node runs the containers of namespaces even if it cannot write their firewall rules. Default false. */
+  readonly allowUnisolated?: boolean | undefined
   /** IPv4 ranges from /8 to /22. Each network takes a /22. Default: 10.208.0.0/12, then 198.18.0.0/15. */
   readonly addressPools?: readonly string[] | undefined
   /** By registry, the credential helper for pulls and pushes of the namespace `default`: `ecr-login` runs `docker-credential-ecr-login`. */
@@ -44,6 +46,7 @@ const integerFrom = (least: number): Rule => [
 const rules: Readonly<Record<keyof DockerDriverOptions, Rule>> = {
   socket: ['the path of a Unix socket on this machine', (value) => path[1](value) && !/^(?!unix:)\w+:\/\//.test(String(value))],
   allowPrivileged: ['true or false', (value) => typeof value === 'boolean'],
+  allowUnisolated: ['true or false', (value) => typeof value === 'boolean'],
   addressPools: [
     'a list of IPv4 ranges from /8 to /22',
     (value) => Array.isArray(value) && value.length > 0 && value.every(isPool),
@@ -73,6 +76,7 @@ export function resolveDockerOptions(options: DockerDriverOptions): DockerSettin
   return {
     socket: resolve(socket.replace(/^unix:\/\//, '')),
     allowPrivileged: options.allowPrivileged ?? false,
+    allowUnisolated: options.allowUnisolated ?? false,
     pools: (options.addressPools ?? defaultPools).flatMap((pool) => parseSubnet(pool) ?? []),
     credentialHelpers: options.credentialHelpers ?? {},
     secretsDir: resolve(options.secretsDir ?? sharedMemory),

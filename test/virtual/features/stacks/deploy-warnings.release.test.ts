@@ -213,15 +213,15 @@ t.test('a deploy that ends at a manual canary names it in its error, and a pause
   t.equal((await errorOf('crash')).canaryOf, undefined)
 })
 
-t.test('creating a namespace warns about the cloud metadata service, unless a flag blocks or allows it', async (t) => {
+t.test('a new namespace blocks the cloud metadata service, unless a flag allows it', async (t) => {
   const { peer, cli } = await setUp(t)
-  t.match(await cli('namespace create a'), /warning: .*metadata service.*skein namespace update a --block-metadata/)
+  t.equal(await cli('namespace create a'), '')
   t.equal((await cli('namespace create b --block-metadata')) + (await cli('namespace create c --no-block-metadata')), '')
   await cli('namespace update b --weight 2')
   const { items } = await peer.namespaces.list()
   t.strictSame(
     items.map(({ blockMetadata }) => blockMetadata),
-    [undefined, true, false, undefined],
+    [true, true, false, undefined],
   )
 })
 

@@ -18,6 +18,7 @@ import { type Scoped, scopedImage, scopedOf } from '../../../../model/tenants/sc
 import type { Assigned } from '../../driver.js'
 import type { EngineCalls, EngineStore, EngineStoreHost } from '../../engine-store.js'
 import { listProcesses, signalContainers } from '../access/processes.js'
+import type { BuildJob } from '../build/builders.js'
 import { Builds } from '../build/builds.js'
 import { BuildCache } from '../build/cache.js'
 import type { DockerData } from '../data/docker-data.js'
@@ -55,7 +56,11 @@ export interface StoreDriver {
   surveyNetworks(signal: AbortSignal, hosts?: readonly string[]): Promise<EngineCalls['surveyNetworks'][1]>
   missingControllers(): Promise<readonly LimitController[]>
   transfers(): Promise<DockerData>
-  withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
+  withBuildNetwork(
+    owner: Scoped,
+    job: Pick<BuildJob, 'build' | 'blocksMetadata'>,
+    work: (network: string) => Promise<void>,
+  ): Promise<void>
 }
 
 /** Identifies to the leader which tasks are waiting for a pull. */
@@ -125,7 +130,7 @@ export class DockerStore implements EngineStore {
           cache: this.#cache,
           helpers: this.#helpers,
           scratchDir: async () => (await this.#host.scratchDir?.()) ?? tmpdir(),
-          withNetwork: (job, work) => this.#driver().withBuildNetwork(scopedOf(job), job.build, work),
+          withNetwork: (job, work) => this.#driver().withBuildNetwork(scopedOf(job), job, work),
         },
         order,
       ),

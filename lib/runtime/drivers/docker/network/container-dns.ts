@@ -28,9 +28,11 @@ export class ContainerDns {
   readonly #host: DriverHost
   readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly NetworkAttachment[] }>()
   readonly #needsAliases: (network: string) => boolean
+  readonly #allowsUnisolated: boolean
 
   /** @param needsAliases Whether a retained container on that cluster network finds its neighbours only by their aliases. */
-  constructor(host: DriverHost, needsAliases: (network: string) => boolean) {
+  constructor(host: DriverHost, needsAliases: (network: string) => boolean, { allowUnisolated = false } = {}) {
+    this.#allowsUnisolated = allowUnisolated
     this.#host = host
     this.#needsAliases = needsAliases
   }
@@ -69,10 +71,15 @@ export class ContainerDns {
       await names.setContainer(task.id, container)
     } catch (cause) {
       await this.#set(task.id, undefined)
-      // Only a peer that cannot configure the bridge at all leaves a tenant with just the engine's isolation.
       const isWalled = bridges.some(({ isWalled, device }) => isWalled && hasDevice(device))
       if (isWalled && !hidesBridges(info) && capabilitiesIn('Eff').includes(capabilityNumbers.CAP_NET_ADMIN))
         throw new Error(`namespace isolation cannot be set up: ${messageOf(cause)}`, { cause })
+      // This peer cannot configure the bridge at all. The engine alone would let a tenant reach the nodes' own ports.
+      if ((isWalled || (hidesBridges(info) && bridges.some((each) => each.isWalled))) && !this.#allowsUnisolated)
+        throw new Error(
+          `this node cannot isolate namespaces: ${messageOf(cause)}; to run their containers anyway, start its peer with --allow-unisolated`,
+          { cause },
+        )
       // Falling back on aliases is no option in two more cases. Registered containers have no aliases, so this one would not even find
       // those. And on a routed network, where each task has an `address` that works across nodes, clustered software that finds
       // only this node's members would form a cluster of its own.

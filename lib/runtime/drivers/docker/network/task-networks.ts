@@ -15,10 +15,10 @@ export class TaskNetworks {
   readonly dns: ContainerDns
 
   /** @param retained The containers that are kept for reuse. They need their networks while they are stopped. */
-  constructor(engine: Engine, host: DriverHost, { pools }: DockerSettings, retained: RetainedContainers) {
+  constructor(engine: Engine, host: DriverHost, { pools, allowUnisolated }: DockerSettings, retained: RetainedContainers) {
     this.bridges = new BridgeNetworks(engine, host.node, pools, host.routes, () => retained.ledger.networks())
     this.defaultBridge = new DefaultBridge(engine, host.node)
-    this.dns = new ContainerDns(host, (network) => retained.ledger.needsAliases(network))
+    this.dns = new ContainerDns(host, (network) => retained.ledger.needsAliases(network), { allowUnisolated })
   }
 
   /** The default bridge has no aliases, so a new container uses it only while nothing blocks the node's DNS server. */

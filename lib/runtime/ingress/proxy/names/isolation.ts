@@ -88,7 +88,7 @@ export class NetworkIsolation {
   #isolatedBridgeOf(bridge: NetworkBridge): IsolatedBridge {
     const { device, network } = bridge
     const was = this.#last?.find((each) => each.device === device)
-    const isBlocking = blocksMetadata(network, this.#deps.services(), was)
+    const isBlocking = bridge.blocksMetadata ?? blocksMetadata(network, this.#deps.services(), was)
     return { device, range: formatSubnet(virtualRangeOf(bridge)), ...(isBlocking && { blocksMetadata: true }) }
   }
 

@@ -31,3 +31,16 @@ t.test('a stopped container is reconnected only if its aliases must change', asy
       t.strictSame(paths, present.length === wanted.length ? [] : ['/networks/shop/disconnect', '/networks/shop/connect'])
     }
 })
+
+t.test("a node that cannot isolate refuses a namespace's container, unless it is told to allow that", async (t) => {
+  const join = (isWalled: boolean, allowUnisolated: boolean) => {
+    const host = { names: { async setContainer() {} }, logger: silentLogger, statusChanged() {} }
+    const task = { id: 'db.1.1', service: 'db', spec: { networks: [{ id: 'n', name: 'shop' }] } }
+    const info = { OperatingSystem: 'Debian', SecurityOptions: ['name=rootless'] }
+    const dns = new ContainerDns(host as never, () => false, { allowUnisolated })
+    return dns.join(task, [{ ...network, bridge: { ...bridge, isWalled } }], info as never)
+  }
+  await t.rejects(join(true, false), /cannot isolate namespaces: .*rootless.*--allow-unisolated/)
+  await t.resolves(join(true, true))
+  await t.resolves(join(false, false))
+})
