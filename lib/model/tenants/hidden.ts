@@ -1,4 +1,4 @@
-/** Redacts environment values, request headers and credentials from API responses to access keys with the `viewer` role. */
+/** Redacts environment values, request headers and credentials from API responses to viewers, workers and apps. */
 
 /** Stands for the value of a variable, or of a header that a route sends to its tasks. */
 export const hiddenValue = '(hidden)'

@@ -212,16 +212,15 @@ export class ControlServer implements ControlCaller {
 
   /**
    * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
-   * @returns The function that redacts responses for this key, if any.
+   * @returns The function that redacts responses for this caller, if any.
    * @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
    */
   #checkAccessKey<M extends AnyMethod>(
     method: M,
     principal: Principal,
   ): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
-    if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
-    const rejection = rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
+    const rejection = principal.key && rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
     // Accept an unknown key: the forwarding follower has verified it, and a new leader may not have applied its record yet.
     if (rejection !== undefined && rejection.detail.reason !== 'unknown') throw rejection
     return redactionOf(method, principal, () => store.view())
