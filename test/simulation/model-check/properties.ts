@@ -107,8 +107,13 @@ function checkRisk(s: State, before: Before): void {
     const down = added.filter((slot) => !wasInterrupted(s, lastOld(slot)))
     s.set({ excusedSlots: [...s.environment.excusedSlots, ...down.map((slot) => `${rollout.specVersion} ${slot}`)] })
   }
-  // A slot that finds no node cannot try anything, so another slot must.
+  // A slot that finds no node cannot try anything, so another slot must, unless the first has started the version on its volume.
+  const isTied = (slot: number): boolean =>
+    spec.task.mounts !== undefined &&
+    spec.task.networks === undefined &&
+    s.tasks.some((task) => task.slot === slot && task.specVersion >= rollout.specVersion && task.observed === 'running')
   const isWaiting = (slot: number): boolean =>
+    !isTied(slot) &&
     s.tasks.some((task) => task.slot === slot && isViable(s, task) && task.node === undefined && task.createdAtMs < s.nowMs)
   s.set({
     excusedSlots: [...s.environment.excusedSlots, ...risked.filter(isWaiting).map((slot) => `${rollout.specVersion} ${slot}`)],

@@ -39,6 +39,8 @@ export interface VersionTrial {
   readonly isActive: boolean
   /** The slots that give up the new version now, because they have no node and another slot is trying it. */
   readonly left?: ReadonlySet<number>
+  /** The slots that have no node, and whose data the new version may have changed. No other slot tries it meanwhile. */
+  readonly awaited?: ReadonlySet<number>
 }
 
 /**

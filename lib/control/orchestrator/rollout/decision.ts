@@ -109,6 +109,9 @@ export function decideRollout(
   if (gate.state === 'wait' && gate.isRetrying)
     return recordStep(context, rollout, { ...step, reason: gate.reason, stuckSinceMs: rollout.stuckSinceMs ?? context.nowMs })
   if (gate.state === 'wait') return runProgressDeadline(context, rollout, step, gate)
+  // The lost node is not the version's fault, and a rollback would run the old version on data that the new one has changed.
+  if (context.trial?.awaited?.size && summary.unready === undefined && failed.size === 0)
+    return recordStep(context, rollout, { ...step, reason: blockerOf(context, summary) })
   return handleBlocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
 }
 

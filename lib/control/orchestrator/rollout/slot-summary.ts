@@ -314,6 +314,7 @@ export class SlotSummary implements PolicyCounts {
   #wasUnplacedAnyway({ slot }: SlotState): boolean {
     const { view } = this.#context
     if (this.#rollout === undefined) return true
+    if (this.#context.trial?.awaited?.has(slot.number)) return false
     if (this.waitsUntil(placedAfterReturnMs(view, slot.tasks))) return false
     if (lacksNode(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
     // Another slot's successor may have taken the capacity of an ended task, and then lost the node that it would have freed.

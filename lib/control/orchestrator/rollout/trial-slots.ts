@@ -12,6 +12,7 @@ import { hasOwnVolume } from '../../../model/tasks/update-order.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { hasCapacityFor, lacksNode, lastPlaced, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
@@ -43,6 +44,7 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
   const candidates: number[] = []
   const preferred: number[] = []
   const unplaced: number[] = []
+  const awaited = new Set<number>()
   let isLooping = false
   yield* inSteps(new Set([lowest, ...taskCounts.unsteady.unordered]), (slot) => {
     const tasks = [...view.tasksOfSlot(id, slot)].filter(({ desired }) => desired !== 'remove')
@@ -51,6 +53,7 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
       slots.add(slot)
       if (!findsNoNode(context, tasks) && !lostItsPlace(context, tasks, updated)) isActive = true
       else if (mayLeaveTrial(context, rollout, tasks)) unplaced.push(slot)
+      else if (isTiedToTrial(context, rollout, tasks)) awaited.add(slot)
       return
     }
     if (holdsUnprovenVersion(context, tasks) || isAboutToTry(context, tasks)) preferred.push(slot)
@@ -60,8 +63,13 @@ export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTr
     }
   })
   // The trial has moved on from these slots. They would otherwise begin a second one as soon as their node returns.
-  if (isActive)
-    return { slots: new Set([...slots].filter((slot) => !unplaced.includes(slot))), isActive, left: new Set(unplaced) }
+  if (isActive || awaited.size > 0)
+    return {
+      slots: new Set([...slots].filter((slot) => !unplaced.includes(slot))),
+      isActive: true,
+      left: new Set(unplaced),
+      awaited,
+    }
   // A slot that is leaving the good version anyway has the least to lose, unless the good version keeps failing too.
   const first = candidates.find((slot) => preferred.includes(slot)) ?? preferred[0]
   if (first !== undefined && candidates.length > 0 && !isLooping) return { slots: slots.add(first), isActive: true }
@@ -122,6 +130,16 @@ function lostItsPlace(
 function mayLeaveTrial(context: RolloutContext, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
   const placed = tasks.filter((task) => task.specVersion >= specVersion && task.node !== undefined)
   return tasks.some((task) => task.specVersion < specVersion) && !placed.some((task) => isServing(task) || hasData(context, task))
+}
+
+/**
+ * True if the slot has started the new version on data for which it now waits. It keeps that version when its node returns.
+ * Members of clustered software have a rule of their own.
+ */
+function isTiedToTrial({ view, ranking }: RolloutContext, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
+  const hasStarted = (task: Task): boolean =>
+    task.specVersion >= specVersion && task.node !== undefined && lostItsNode(view, task)
+  return membersOf(ranking) === undefined && tasks.some((task) => hasStarted(task) && volumeOwnersOfTask(view, task).length > 0)
 }
 
 export function hasData({ view, service }: RolloutContext, { specVersion }: Task): boolean {

@@ -55,3 +55,16 @@ t.test('replicas that an update itself adds start on its version', async (t) => 
   const sim = new RolloutSimulation(shape).deploy('v2', { replicas: 4 }).run(1_000)
   t.strictSame(sim.serving.slice(-2), ['v2', 'v2'])
 })
+
+t.test('no second replica tries a version while the first has lost its node, and has a volume', async (t) => {
+  for (const command of ['hangs', 'v2']) {
+    const task = { image: 'db', mounts: [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] } as const
+    const sim = new RolloutSimulation({ ...shape, task }, { drivers: ['docker'] }).deploy(command).run(1_000)
+    const node = [...sim.tables.tasksOfSlot(sim.id, 1)].at(-1)?.node ?? ''
+    sim.apply({ op: 'node.status', id: node, state: 'down', message: '' })
+    t.strictSame(sim.run(30_000).serving, ['v1'], command)
+    t.match(sim.rollout.reason, /data-1/)
+    sim.apply({ op: 'node.status', id: node, state: 'ready', message: '' })
+    t.strictSame([sim.run().serving, sim.leastServing], [new Array(2).fill(command === 'v2' ? 'v2' : 'v1'), 1], command)
+  }
+})
