@@ -107,6 +107,8 @@ export const capabilities = {
   releaseMarks: 11,
   /** Records of the images that a deploy has built before its release. */
   unreleasedBuilds: 11,
+  /** Fewer errors stored with a job while the managers are short of memory. */
+  shortJobErrors: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

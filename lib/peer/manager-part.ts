@@ -50,6 +50,7 @@ export interface ManagerPartDeps {
   /** Logs slow waits, and receives the fatal errors that stop the peer. */
   readonly startupWatch: StartupWatch
   readonly clock: Clock
+  readonly heap: ManagerOptions['heap']
   /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
   /** The app's own replicated state machines. */
@@ -124,6 +125,7 @@ export class ManagerPart {
       pool,
       managers,
       clock,
+      heap: deps.heap,
       random: systemRandom,
       tickMs,
       electionTicks,

@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js'
+import type { Heap } from '../base/heap.js'
 import type { NodeRole } from '../model/nodes/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
 import type { TcpTriage } from '../overlay/swim/index.js'
@@ -131,4 +132,6 @@ export interface PeerNetwork {
   readonly triage?: TcpTriage
   /** Default: the system clock. */
   readonly clock?: Clock
+  /** Default: the real heap, but none with another `clock`, so that simulations stay deterministic. */
+  readonly heap?: Heap
 }

@@ -11,7 +11,7 @@ import { eventuallyBy } from '../support/eventually.js'
 import { freshDir, type Teardown } from './support.js'
 
 /** A peer's clock and I/O. `triage` probes a TCP port to learn whether it accepts connections. */
-type Network = Required<PeerNetwork>
+type Network = Required<Omit<PeerNetwork, 'heap'>>
 
 export function realNetwork(clock: Clock): Network {
   return { clock, transport: new WsTransport({ clock }), datagrams: UdpSocket.bind, triage: tcpTriage(clock) }

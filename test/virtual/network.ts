@@ -12,7 +12,7 @@ const datagrams = new MemoryDatagrams()
 /** Far above the ports that `MemoryNetwork` assigns by itself. */
 let nextPort = 40_000
 
-export const network: Required<PeerNetwork> = {
+export const network: Required<Omit<PeerNetwork, 'heap'>> = {
   clock,
   transport: switchboard.host('127.0.0.1'),
   /** Replaces the TCP probe with which the failure detector checks whether a peer's port is still open. */

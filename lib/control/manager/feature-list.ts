@@ -11,6 +11,7 @@ import type { FeatureHandlers } from './api/handler-table.js'
 import type { CommandWriter } from './api/writer.js'
 import type { ControllerHealth } from './controllers/health.js'
 import type { FeatureHooks, Features, ManagerFeature } from './feature.js'
+import type { ManagersMemory } from './memory/managers-memory.js'
 import type { ManagerOptions } from './options.js'
 
 /** The dependencies that a manager passes to every feature. */
@@ -20,6 +21,7 @@ export interface FeatureDeps
   readonly raft: RaftRunner
   readonly writer: CommandWriter
   readonly electionMs: number
+  readonly memory: ManagersMemory
   /** Exists only once all features are built. */
   control(): ControlServer
   /** Node ids. */

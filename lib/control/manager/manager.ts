@@ -38,6 +38,7 @@ import { describeQuorumLoss, QuorumLossLog } from './members/quorum-loss.js'
 import { replaceLost } from './members/replace-lost.js'
 import { VoteDesk } from './members/vote-desk.js'
 import { Voters } from './members/voters.js'
+import { ManagersMemory } from './memory/managers-memory.js'
 import type { FoundingRecords, ManagerOptions } from './options.js'
 import { NodeProxies } from './proxies.js'
 import { FirstElection } from './replica/first-election.js'
@@ -73,6 +74,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly voteDesk: VoteDesk
   /** The objects that features, such as queues and volumes, expose to the rest of this process. */
   readonly offers: Offers
+  readonly memory: ManagersMemory
   readonly #options: ManagerOptions
   readonly #leadership: LeadershipRunner
   readonly #join: JoinServer
@@ -110,6 +112,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     this.links = links
     this.#founding = options.founding
     this.#voters = new Voters(options, { store, raft, links })
+    this.memory = new ManagersMemory(options, store, this.#voters)
+    store.memory.voters = () => this.memory.voters()
     this.#quorumLoss = new QuorumLossLog(options, this.#voters, () => this.leaderNode() !== undefined)
     this.#leadership = new LeadershipRunner(
       (term) => this.#controllers(term),
@@ -225,6 +229,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe()
     this.#firstElection.stop()
     this.survey.stop()
+    this.memory.stop()
     this.control.audit.stop()
     await Promise.all(this.#features.all.map(async (feature) => await feature.stop?.()))
     await this.#endLeadership()
@@ -493,6 +498,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       engines: new NodeEngines(() => store.view(), o.clock, o.sendToEngine),
       proxies: new NodeProxies(() => store.view(), o.clock, o.callProxy),
       survey: this.survey,
+      memory: this.memory,
       features: () => this.#features,
       control: () => this.control,
       facts: () => this.#voters.facts(),

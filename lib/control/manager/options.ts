@@ -1,5 +1,7 @@
 /** The options with which a peer starts its manager. The founders are the managers that bootstrap a new cluster. */
+
 import type { Clock } from '../../base/clock.js'
+import type { Heap } from '../../base/heap.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
@@ -11,7 +13,7 @@ import type { LinkPool } from '../../overlay/transport/index.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import type { NodeLine } from '../../protocol/contract/insight/logs.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
-import type { NodeLoad } from '../../protocol/contract/nodes.js'
+import type { ReportedLoad } from '../../protocol/contract/nodes.js'
 import type { DialRequester } from '../../protocol/contract/peers/dials.js'
 import type { ProxyCaller } from '../../protocol/contract/peers/proxy.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
@@ -58,6 +60,8 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   /** The managers learned when joining. Used until the local tables list any. */
   readonly managers: readonly ManagerAddress[]
   readonly clock: Clock
+  /** If undefined, this manager's memory limits nothing. */
+  readonly heap?: Heap | undefined
   readonly random: Random
   readonly tickMs: number
   readonly electionTicks: number
@@ -77,7 +81,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly rows: GossipTableView<TaskStatusRow>
   readonly watchEndpoints?: Endpoints['watch']
   /** A node's reported load. Undefined without a recent report. */
-  load(node: string): NodeLoad | undefined
+  load(node: string): ReportedLoad | undefined
   /** The failed write after which the node's peer exited, if this manager has heard of one. */
   diskError?(node: string): string | undefined
   /** Calls the listener when a node has reported its load. Returns a function that unsubscribes. */

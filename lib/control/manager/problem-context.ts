@@ -5,6 +5,7 @@
 
 import type { DialResult } from '../../model/nodes/dials.js'
 import type { DuplicatePeer, NodeIdConflict } from '../../model/nodes/duplicates.js'
+import type { ManagerMemory, MemoryUse } from '../../model/nodes/manager-memory.js'
 import type { Node } from '../../model/nodes/node.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
@@ -33,6 +34,11 @@ export interface ProblemContext {
   /** The snapshot that this manager is sending to another one. */
   snapshotTo?(node: Node): { readonly doneBytes: number; readonly sizeBytes: number } | undefined
   load(node: string): ReportedLoad | undefined
+  readonly memory?: {
+    of(node: string): ManagerMemory | undefined
+    useOf(node: string): MemoryUse | undefined
+    fitOf(standby: string): 'fits' | 'too-small' | 'unknown'
+  }
   /** The failed write after which the node's peer exited, if this manager has heard of one. */
   diskError?(node: string): string | undefined
   /** A failed test connection to the node, or else a successful one. Undefined if its address has not been tested. */
@@ -86,6 +92,8 @@ export type ProblemTopic =
   | 'overrun'
   | 'container'
   | 'lag'
+  | 'dataMemory'
+  | 'appHeap'
   | 'elections'
   | 'dial'
   | 'tunnel'

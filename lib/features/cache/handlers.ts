@@ -9,13 +9,15 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { cacheBytesRange, isScan } from '../../model/apps/cache.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
 import type { cacheMethods } from '../../protocol/contract/apps/cache.js'
+import { footprintOf } from '../../protocol/store/footprint.js'
 import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { TermCache } from './term-cache.js'
 
 export type CacheDeps = Pick<
   FeatureDeps,
   'clock' | 'random' | 'store' | 'writer' | 'leading' | 'term' | 'linearizable' | 'leaderWaitMs' | 'notLeader'
->
+> &
+  Partial<Pick<FeatureDeps, 'memory' | 'node'>>
 
 const tidyEveryMs = 1_000
 const defaultNamespaceRef: NamespaceRef = { id: '', name: defaultNamespace }
@@ -25,8 +27,21 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   let current: TermCache | undefined
   let scans = Promise.resolve()
   const cacheBytes = (): number => store.view().cluster?.cacheBytes ?? cacheBytesRange.usual
+  let fittingBytes = Number.POSITIVE_INFINITY
+  /** The entries are in the leader's heap, and take at most a third of what the app and the tables leave free. */
+  const measure = (): void => {
+    const memory = deps.memory?.of(deps.node ?? '')
+    if (memory === undefined) return
+    const otherBytes = Math.max(0, memory.otherHeapBytes - (current?.sizeBytes ?? 0))
+    const freeBytes = memory.heapLimitBytes - otherBytes - footprintOf(store.view()).heapBytes
+    fittingBytes = Math.max(cacheBytesRange.least, Math.floor(freeBytes / 3))
+  }
+  const bytesMax = (): number => Math.min(cacheBytes(), fittingBytes)
   const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
-  const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
+  const tidy = (): void => {
+    measure()
+    current?.tidy(exists, bytesMax(), clock.now())
+  }
   /**
    * Gives each key scan its own turn of the event loop. One confirmation of leadership can unblock the scans of many callers,
    * which together would delay heartbeats.
@@ -36,6 +51,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
     return scans
   }
   const open = (term: AbortSignal): TermCache => {
+    measure()
     const cancel = clock.every(tidyEveryMs, tidy)
     term.addEventListener('abort', () => {
       cancel()
@@ -53,7 +69,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
       const owner =
         namespace === defaultNamespace ? defaultNamespaceRef : { id: findNamespace(store.view(), namespace).id, name: namespace }
       current ??= open(term)
-      return current.run(owner, batch, cacheBytes(), clock.now())
+      return current.run(owner, batch, bytesMax(), clock.now())
     },
     'caches.status': async (_, { namespace, isClusterWide }) => {
       tidy()

@@ -29,6 +29,10 @@ export class TermCache {
     this.#epoch = epoch
   }
 
+  get sizeBytes(): number {
+    return this.#sizeBytes
+  }
+
   usage(): readonly CacheUsage[] {
     return Array.from(this.#caches.values(), ({ namespace, cache }) => ({ ...inNamespace(namespace.name), ...cache.usage }))
   }

@@ -3,6 +3,7 @@
  * submitted to Raft as a unit. Any other put is submitted alone.
  */
 
+import { sumBy } from '../../base/values/sum.js'
 import type { CallContext } from '../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../control/manager/api/visibility.js'
 import { submissionOf } from '../../control/manager/api/writer.js'
@@ -11,6 +12,7 @@ import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import { batchedPutBytesMax } from '../../protocol/contract/apps/kv.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
+import { overheadBytes } from '../../protocol/store/footprint.js'
 import { rejectionOf, type Store } from '../../protocol/store/store.js'
 
 /** `[requestId, key, value]`. */
@@ -21,6 +23,7 @@ type Settled = PromiseSettledResult<number>
 export async function submitPuts(store: Store, puts: readonly Put[], context: CallContext): Promise<readonly Settled[]> {
   // The request ids of other namespaces are stored as hashes, which are not consecutive.
   const mayShare =
+    fitsMemory(store, puts) &&
     context.namespace === defaultNamespace &&
     context.audit === undefined &&
     puts.every(([, key, value]) => key.length + value.length <= batchedPutBytesMax)
@@ -31,6 +34,18 @@ export async function submitPuts(store: Store, puts: readonly Put[], context: Ca
     at += run?.puts.length ?? 1
   }
   return (await Promise.all(parts)).flat()
+}
+
+/** A run cannot be refused in part. So near the limit, each put is submitted alone, and those that add no data succeed. */
+function fitsMemory(store: Store, puts: readonly Put[]): boolean {
+  return store.memory.rejectionOf(store.view(), growthAtMost(puts)) === undefined
+}
+
+function growthAtMost(puts: readonly Put[]) {
+  return {
+    heapBytes: sumBy(puts, ([, key]) => overheadBytes.key + key.length),
+    bufferBytes: sumBy(puts, ([, , value]) => value.length),
+  }
 }
 
 async function submitRun(
@@ -46,12 +61,16 @@ async function submitRun(
     keys: puts.map(([, key]) => key),
     values: puts.map(([, , value]) => value),
   }
+  const growth = growthAtMost(puts)
+  store.memory.count(growth, 1)
   try {
     return (await store.submitRun(run, context.deadlineMs)).map((outcome) =>
       outcome.ok ? { status: 'fulfilled', value: outcome.version } : { status: 'rejected', reason: rejectionOf(outcome) },
     )
   } catch (reason) {
     return puts.map(() => ({ status: 'rejected', reason }))
+  } finally {
+    store.memory.count(growth, -1)
   }
 }
 

@@ -149,6 +149,7 @@ export class ProblemCollector {
       snapshotTo: ({ raftId }) =>
         this.#deps.snapshotTransfers().find(({ peer, direction }) => peer === raftId && direction === 'out'),
       load,
+      memory: this.#deps.memory,
       diskError: (id) => this.#deps.diskError?.(id),
       waitsFor: (task) => {
         if (task.observed !== 'pending') return waitsFor(task)

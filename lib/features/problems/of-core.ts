@@ -18,6 +18,7 @@ import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfSetAsideContainer, findSetAsideContainers } from './of-containers.js'
 import { endOfCrashes } from './of-crashes.js'
 import { endOfDial, findDials } from './of-dials.js'
+import { endOfAppHeap, endOfDataMemory, findShortMemory } from './of-heap.js'
 import { endOfExpiringKey, findExpiringKeys } from './of-keys.js'
 import { findStateInMemory } from './of-memory.js'
 import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
@@ -38,6 +39,7 @@ export const coreProblems = {
     findClones,
     findByNodes,
     findLag,
+    findShortMemory,
     findElections,
     findPorts,
     findDials,
@@ -70,6 +72,8 @@ export const coreProblems = {
     clone: () => closedBecause('no second machine has claimed the node lately'),
     host: endOfHost,
     lag: endOfLag,
+    dataMemory: endOfDataMemory,
+    appHeap: endOfAppHeap,
     dial: endOfDial,
     tunnel: endOfTunnel,
     mtu: endOfNarrowPath,

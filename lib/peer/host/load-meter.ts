@@ -100,8 +100,18 @@ function isReportDue(published: LoadRow, now: LoadRow, sinceMs: number): boolean
     return true
   if (published.isReplaced !== now.isReplaced || published.certificateEndsMs !== now.certificateEndsMs) return true
   if (published.untrustedProxies?.length !== now.untrustedProxies?.length) return true
-  if (isStalled(published) !== isStalled(now)) return true
+  if (isStalled(published) !== isStalled(now) || memoryDiffers(published, now)) return true
   return sinceMs >= pauseMs && differs(published, now)
+}
+
+/** The leader refuses writes by this report, so it must not wait. */
+function memoryDiffers({ memory: a }: LoadRow, { memory: b }: LoadRow): boolean {
+  if (a === undefined || b === undefined) return a !== b
+  const changeBytes = Math.max(
+    Math.abs(a.dataHeapBytesMax - b.dataHeapBytesMax),
+    Math.abs(a.otherHeapBytes - b.otherHeapBytes) / 2,
+  )
+  return changeBytes > b.heapLimitBytes / 100
 }
 
 function reservationsDiffer(a: LoadRow, b: LoadRow): boolean {

@@ -264,6 +264,7 @@ export class PeerGossip implements AsyncDisposable {
       ...(reported.untrustedProxies && { untrustedProxies: reported.untrustedProxies }),
       ...(isReplaced && { isReplaced }),
       ...(reported.nodeVersion !== undefined && { nodeVersion: reported.nodeVersion }),
+      ...(reported.memory && { memory: reported.memory }),
       ...(reported.mtu && { mtu: reported.mtu }),
       ...(clockAheadMs !== undefined && { clockAheadMs }),
     }

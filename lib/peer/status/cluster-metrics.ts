@@ -37,6 +37,7 @@ export async function leaderMetrics(cluster: Cluster, manager: FullManager, cloc
     ...queueMetrics(queues?.items ?? []),
     ...cacheMetrics(caches),
     ...routedMetrics(view),
+    ...memoryMetrics(view, manager.memory),
   }
 }
 
@@ -61,6 +62,17 @@ export function clusterMetrics(
     skein_route_certificate_end_seconds: byHost(certificates, ({ notAfter }) => (notAfter?.getTime() ?? 0) / 1_000),
     /** 0 while the host's certificate has a warning, otherwise 1. @labels host */
     skein_route_certificate_ok: byHost(certificates, ({ problem }) => Number(problem === undefined)),
+  }
+}
+
+function memoryMetrics(view: StoreView, memory: FullManager['memory']): MetricValues {
+  const uses = [...view.managerNodes()].flatMap(({ id, name }) => {
+    const use = memory.useOf(id)
+    return use === undefined ? [] : { labels: { node: name }, use }
+  })
+  return {
+    /** The part of its memory limit that the cluster's data takes on a manager. At 1 on a voter, writes that add data are refused. @labels node */
+    skein_manager_data_memory_ratio: uses.map(({ labels, use }) => ({ labels, value: use.ratio })),
   }
 }
 

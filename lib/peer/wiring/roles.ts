@@ -5,6 +5,7 @@
 
 import { join } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
+import { systemHeap } from '../../base/heap.js'
 import { isReplaced } from '../../base/installation.js'
 import { systemRandom } from '../../base/system.js'
 import { tryCallback } from '../../base/user-code.js'
@@ -63,6 +64,7 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
         membership,
         startupWatch,
         clock: peer.clock,
+        heap: peer.network.heap ?? (peer.network.clock === undefined ? systemHeap() : undefined),
         triage: peer.triage,
         machines: peer.machines,
         self: () => peer.known(),
@@ -204,8 +206,10 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     const { liveRestore, ...engineDisk } = tryCallback('driver status', () => engine?.status?.().health) ?? {}
     const closedPorts = peer.ingress?.closedPorts()
     const untrustedProxies = peer.ingress?.untrustedProxies.read(peer.clock.now()) ?? []
+    const memory = peer.manager?.memory.of(peer.id)
     return {
       ...health.sample(lag),
+      ...(memory && { memory }),
       ...platform(),
       ...engineDisk,
       // A peer that does not keep its containers through its own restart is not expected to through the engine's.

@@ -6,6 +6,7 @@
 import * as v from 'valibot'
 import type { DialReport } from '../../model/nodes/dials.js'
 import type { HostProblem } from '../../model/nodes/host-problem.js'
+import type { ManagerMemory } from '../../model/nodes/manager-memory.js'
 import type { Availability, NodeDescription, NodeRole, NodeState, ShutdownProgress } from '../../model/nodes/node.js'
 import type { NodeReason } from '../../model/reasons/node.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
@@ -101,6 +102,7 @@ export interface NodeLoad {
 
 /** A node's load as the managers have it. @internal */
 export interface ReportedLoad extends NodeLoad {
+  readonly memory?: ManagerMemory
   readonly closedPorts?: readonly ClosedPort[]
   readonly untrustedProxies?: readonly UntrustedProxy[]
   /** True if skein's files were replaced on disk since the peer started. */

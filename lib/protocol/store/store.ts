@@ -25,6 +25,7 @@ import { type Op, operationOf } from './command.js'
 import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
+import { MemoryGuard } from './memory-guard.js'
 import { OpenPutRun, type PutRun } from './put-run.js'
 import { resolveServiceOps } from './resources/service/decide.js'
 import type { RowKind, StoreRow } from './rows.js'
@@ -82,6 +83,7 @@ export type ChangeListener = (changes: readonly RecordChange[], version: number)
 export class Store implements AsyncDisposable {
   /** The clock behind every timestamp in the tables. */
   readonly time: LeaderTime
+  readonly memory = new MemoryGuard()
   readonly #clock: Clock
   readonly #random: Random
   readonly #propose: Propose
@@ -239,13 +241,32 @@ export class Store implements AsyncDisposable {
     if (decided === undefined || decided.length < ops.length) {
       // A rejection or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
       // command, then decide again.
-      await this.#submit([], { ...options, requestId: makeId(this.#random) })
-      const applied =
-        options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId, options.fingerprints)
+      const applied = await this.#earlierOutcome(options)
       if (applied?.ok === true) return applied
       decided = resolveServiceOps(this.#tables, ops)
     }
-    return decided.length === 0 ? { ok: true, version: this.appliedIndex } : await this.#submit(decided, options)
+    if (decided.length === 0) return { ok: true, version: this.appliedIndex }
+    const growth = this.memory.growthOf(this.#tables, decided, options.by)
+    if (growth === undefined) return await this.#submit(this.memory.withShortErrors(this.#tables, decided), options)
+    const rejection = this.memory.rejectionOf(this.#tables, growth, decided)
+    if (rejection !== undefined) {
+      // The refusal stands even if memory is freed meanwhile, because later writes of the caller may be in the log by then.
+      const applied = await this.#earlierOutcome(options)
+      if (applied?.ok === true) return applied
+      throw applied === undefined ? rejection : rejectionOf(applied)
+    }
+    this.memory.count(growth, 1)
+    try {
+      return await this.#submit(decided, options)
+    } finally {
+      this.memory.count(growth, -1)
+    }
+  }
+
+  /** Commits an empty command, after which the tables have the outcome of any earlier attempt of this request. */
+  async #earlierOutcome(options: SubmitOptions): Promise<CommandOutcome | undefined> {
+    await this.#submit([], { ...options, requestId: makeId(this.#random) })
+    return options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId, options.fingerprints)
   }
 
   async #submit(ops: readonly Op[], options: SubmitOptions): Promise<AcceptedOutcome> {

@@ -3,6 +3,7 @@
  * and exposes their query methods on one object. Only applying a command and restoring change it, through `write`. Pure.
  */
 
+import { weigh, weighedKinds } from './footprint.js'
 import type { RowTable } from './resource.js'
 import * as resources from './resources/all-rows.js'
 import { kindsInOrder, type RowKind, type RowRef, rowKinds, type StoreRow, type TableReaders } from './rows.js'
@@ -11,6 +12,7 @@ interface TableEntry {
   readonly table: RowTable<RowKind, StoreRow['key'], unknown, StoreRow>
   /** The records are very many, so only their top level is frozen. */
   readonly isFlat: boolean
+  readonly isWeighed: boolean
   writes: number
 }
 
@@ -20,6 +22,7 @@ export interface Tables extends TableReaders {}
 export class Tables {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
+  weighedBytes = 0
   readonly #entries: Readonly<Record<RowKind, TableEntry>>
   readonly #getters: (() => unknown)[] = []
 
@@ -28,7 +31,10 @@ export class Tables {
     for (const { tables, view } of Object.values(resources).map((each) => each.open())) {
       for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#addViewMember(name, member)
       for (const [kind, table] of Object.entries(tables))
-        entries.push([kind, { table, isFlat: rowKinds[kind as RowKind].isFlat, writes: 0 }])
+        entries.push([
+          kind,
+          { table, isFlat: rowKinds[kind as RowKind].isFlat, isWeighed: weighedKinds.has(kind as RowKind), writes: 0 },
+        ])
     }
     this.#entries = Object.fromEntries(entries) as Record<RowKind, TableEntry>
   }
@@ -41,6 +47,7 @@ export class Tables {
     const entry = this.#entries[kind]
     if (entry.isFlat) Object.freeze(record)
     else deepFreeze(record)
+    if (entry.isWeighed) this.weighedBytes += weigh(record) - weigh(entry.table.get(key))
     entry.table.put(key, record)
     entry.writes++
   }

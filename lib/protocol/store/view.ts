@@ -8,4 +8,6 @@ import type { TableReaders } from './rows.js'
 export interface StoreView extends Omit<TableReaders, 'forgetSlots'> {
   /** Raft index of the last applied entry. */
   readonly version: number
+  /** The estimated memory of the records of `weighedKinds`. */
+  readonly weighedBytes: number
 }

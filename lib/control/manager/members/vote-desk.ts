@@ -9,7 +9,8 @@ import type { ManagerRecord, VoteFacts } from './electorate.js'
 import { acknowledgedBy } from './last-release.js'
 import { VoterController } from './voter-controller.js'
 
-interface VoteDeskDeps extends Pick<FeatureDeps, 'clock' | 'electionMs' | 'logger' | 'node' | 'pool' | 'raft' | 'store'> {
+interface VoteDeskDeps
+  extends Pick<FeatureDeps, 'clock' | 'electionMs' | 'logger' | 'memory' | 'node' | 'pool' | 'raft' | 'store'> {
   readonly requestDial: DialRequester
   facts(): VoteFacts
   hasResigned(): boolean

@@ -25,6 +25,8 @@ export interface VoterControllerDeps {
   /** Opens a new connection to the manager's address, and reports whether it responded there. */
   dial(record: ManagerRecord, done: (succeeded: boolean) => void): void
   hasVolumes(node: string): boolean
+  /** Whether a standby has the memory for the cluster's data. */
+  readonly memory?: { fitOf(node: string): 'fits' | 'too-small' | 'unknown' }
 }
 
 export type VotesStep = RolesStep | { readonly type: 'forget'; readonly member: ManagerRecord }
@@ -40,12 +42,14 @@ const [absentElections, redialElections] = [2, 5]
 /** In election timeouts: how long three voters wait for further stops before they shrink. */
 const togetherElections = 0.5
 const recheckMs = 25
+/** How long after its start a standby's vote waits for its first report of memory. */
+const memoryReportMs = 6_000
 
 interface Assessment {
   readonly facts: VoteFacts
   readonly sight: LeaderSight & { readonly id: number }
   readonly view: Electorate
-  /** The standbys that count, or would, but that this leader has not dialled. */
+  /** The standbys that count, or would, but that this leader has not dialled, or that lack the memory. */
   readonly dials: ReadonlyMap<number, 'pending' | 'failed'>
 }
 
@@ -70,7 +74,7 @@ export class VoterController {
     const step = planVotes(view, chosen, sight.id)
     if (step === undefined) {
       this.#due = undefined
-      const againMs = dependsOnPresence(view) ? Math.ceil(facts.electionMs / 4) : undefined
+      const againMs = dependsOnPresence(view) || assessment.dials.size > 0 ? Math.ceil(facts.electionMs / 4) : undefined
       return { step: this.#planForgetting(assessment), againMs }
     }
     const change = JSON.stringify([sight.term, view.voters, chosen.toSorted()])
@@ -106,7 +110,7 @@ export class VoterController {
     const [facts, sight] = [this.#deps.facts(), { ...raft.status(), heardAtMs: (id: number) => raft.heardAtMs(id) }]
     this.#presence.update(sight, clock.now())
     const all = electorateOf(facts, (record) => this.#stateOf(record, facts))
-    const dials = this.#dialStandbys(facts, all)
+    const dials = this.#withMemory(facts, all, this.#dialStandbys(facts, all))
     const managers = all.managers.map(
       (each): Candidate => (dials.get(each.raftId) === 'failed' ? { ...each, state: 'absent' } : each),
     )
@@ -150,6 +154,19 @@ export class VoterController {
       }
       const isPending = dial.succeeded === undefined && nowMs - dial.atMs < absentElections * electionMs
       if (dial.succeeded !== true) results.set(raftId, isPending ? 'pending' : 'failed')
+    }
+    return results
+  }
+
+  /** A vote for a standby that cannot hold the data would make the leader refuse writes. */
+  #withMemory({ records, nowMs }: VoteFacts, { voters, managers }: Electorate, dials: Assessment['dials']): Assessment['dials'] {
+    const results = new Map(dials)
+    for (const { id, raftId, process } of records) {
+      if (voters.includes(raftId) || !managers.some((each) => each.raftId === raftId && each.state === 'running')) continue
+      const fit = this.#deps.memory?.fitOf(id)
+      const isNew = process !== undefined && nowMs - process.startedAtMs < memoryReportMs
+      if (fit === 'too-small') results.set(raftId, 'failed')
+      else if (fit === 'unknown' && isNew && !results.has(raftId)) results.set(raftId, 'pending')
     }
     return results
   }

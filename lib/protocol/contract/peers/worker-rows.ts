@@ -17,6 +17,7 @@ import {
   string,
   transform,
 } from '../../../base/wire/decode.js'
+import type { ManagerMemory } from '../../../model/nodes/manager-memory.js'
 import type { TaskState } from '../../../model/tasks/task.js'
 import { reportedStatus, type TaskStatus } from '../../../model/tasks/task-status.js'
 import { type ClosedPort, closedPortsMax } from '../../../model/traffic/closed-port.js'
@@ -48,6 +49,8 @@ export interface OwnHealth {
   readonly liveRestore?: boolean
   /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
   readonly syncMs?: number
+  /** Managers only. */
+  readonly memory?: ManagerMemory
   /** How long the oldest unfinished write to the data directory has waited. */
   readonly writeAgeMs?: number
   /** Whether this node can exchange datagrams with other nodes. Absent if datagrams are disabled. */
@@ -125,6 +128,9 @@ export const readLoadRow = object({
   engineDiskFreeBytes: optional(natural),
   liveRestore: optional(boolean),
   syncMs: optional(natural),
+  memory: optional(
+    object({ heapLimitBytes: natural, otherHeapBytes: natural, dataHeapBytesMax: natural, memoryLimitBytes: natural }),
+  ),
   writeAgeMs: optional(natural),
   datagrams: optional(boolean),
   certificateEndsMs: optional(moment),

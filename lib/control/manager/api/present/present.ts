@@ -282,7 +282,7 @@ export function withWarnings(service: Service, warnings: readonly string[]): Ser
 /** The reasons for closed ports would not fit into a list of thousands of nodes. */
 function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
   if (load === undefined) return undefined
-  const { closedPorts: _, isReplaced: __, untrustedProxies: ___, ...metrics } = load
+  const { closedPorts: _, isReplaced: __, untrustedProxies: ___, memory: _memory, ...metrics } = load
   return metrics
 }
 

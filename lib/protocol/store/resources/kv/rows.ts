@@ -63,6 +63,7 @@ export const keys = defineResource({
     const [own, tenants] = [new SortedTable<KeyValue>(), new SortedTable<KeyValue>()]
     const lifetimes = new KeyLifetimes()
     const [counts, sizes] = [new NamespaceCounter(), new NamespaceCounter()]
+    let valueBytes = 0
     const tableOver = <Kind>(table: SortedTable<KeyValue>) => ({
       get: (key: string) => table.get(key),
       put(key: string, record: KeyValue | undefined) {
@@ -70,6 +71,7 @@ export const keys = defineResource({
         const namespace = (record ?? was)?.namespace
         sizes.add(namespace, was && record ? record.value.length - was.value.length : keyBytes(record) - keyBytes(was))
         counts.add(namespace, Number(record !== undefined) - Number(was !== undefined))
+        valueBytes += (record?.value.length ?? 0) - (was?.value.length ?? 0)
         lifetimes.replace(was, record)
         table.put(key, record)
       },
@@ -87,6 +89,10 @@ export const keys = defineResource({
         /** The total size of the keys and values of `default`. */
         get keysBytes() {
           return sizes.of(defaultNamespace)
+        },
+        /** The total size of the values of all namespaces. */
+        get keyValueBytes() {
+          return valueBytes
         },
         keyUse: { keys: counts as NamespaceCounts, keyBytes: sizes as NamespaceCounts },
         keyLifetimes: lifetimes as Omit<KeyLifetimes, 'replace'>,

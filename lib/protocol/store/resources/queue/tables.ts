@@ -33,6 +33,7 @@ export class QueueTables {
   readonly #use = { queues: new NamespaceCounter(), jobs: new NamespaceCounter(), bytes: new NamespaceCounter() }
   readonly #spent = { jobs: new NamespaceCounter(), bytes: new NamespaceCounter() }
   readonly #observers = new Set<QueueObserver>()
+  #errorCount = 0
 
   readonly tables = {
     queue: {
@@ -73,6 +74,10 @@ export class QueueTables {
   /** The part of `use` that completed and cancelled jobs take. They can be evicted. */
   get spent(): Readonly<Record<'jobs' | 'bytes', NamespaceCounts>> {
     return this.#spent
+  }
+  /** The errors that are stored with all jobs. */
+  get errorCount(): number {
+    return this.#errorCount
   }
   /** @param key `keyIn(namespace, name)` */
   record(key: string): QueueRecord | undefined {
@@ -148,6 +153,7 @@ export class QueueTables {
       this.#spent.jobs.add(namespace, index.spent - spent)
       this.#spent.bytes.add(namespace, index.spentBytes - spentBytes)
     }
+    this.#errorCount += (job?.tries.errors.length ?? 0) - (was?.tries.errors.length ?? 0)
     if (was !== undefined) this.#indexHold(was, -1)
     if (job !== undefined) this.#indexHold(job, 1)
     if (was?.tries.reservation !== undefined) this.#indexReservation(was.tries.reservation, was, 'delete')

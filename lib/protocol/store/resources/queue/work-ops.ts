@@ -23,7 +23,7 @@ import type { StoreDraft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { evictCompletedJobs, hasQueueCapacity } from './capacity.js'
-import { withJobState, withNextAttempt, withoutLostTurn } from './job.js'
+import { noAttempts, withJobState, withNextAttempt, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
 import { releaseReservedJob } from './lost-jobs.js'
 import { countStartableJobs, nextFor } from './queries.js'
@@ -50,6 +50,8 @@ const end = object({
   stack: optional(string),
   keys: optional(keyChanges),
   delayMs: optional(natural),
+  /** The job keeps only this many of its latest errors. The leader sets it, from the capability `shortJobErrors` on. */
+  errorsMax: optional(natural),
 })
 type AttemptReport = Read<typeof end>
 
@@ -199,9 +201,13 @@ function triesWithError(
   job: JobRecord,
   namespace: string | undefined,
   reason: JobError['reason'],
-  { error = '', stack }: Pick<AttemptReport, 'error' | 'stack'>,
+  { error = '', stack, errorsMax }: Pick<AttemptReport, 'error' | 'stack' | 'errorsMax'>,
 ): JobAttempts {
   const { tables } = draft
+  if (errorsMax !== undefined) {
+    const { errors } = errorsMax === 0 ? noAttempts : withError(draft, job, reason, error)
+    return { ...job.tries, errors: errors.length > errorsMax ? errors.slice(-errorsMax) : errors }
+  }
   // An attempt must be able to end even when the store is full, so keep only the latest error, truncated.
   if (!hasQueueCapacity(tables, namespace, noGrowth))
     return { ...job.tries, errors: withError(draft, job, reason, error.slice(0, 60).toWellFormed()).errors.slice(-1) }
