@@ -17,7 +17,7 @@ import { backupWithCopies, type CopyPart } from './index.js'
 
 export interface BackupDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
   readonly bulk: Pick<BulkTransport, 'read'>
-  readonly store: Pick<Store, 'view' | 'rows'>
+  readonly store: Pick<Store, 'view' | 'rows' | 'reloading'>
 }
 
 /**
@@ -32,6 +32,7 @@ export async function* streamBackup(
 ): AsyncGenerator<Uint8Array> {
   const { clock, store, leaderWaitMs, linearizable, openSecret } = deps
   await linearizable(leaderWaitMs)
+  while (store.reloading !== undefined) await store.reloading
   const { cluster, version: index } = store.view()
   if (cluster === undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still bootstrapping; try again', {

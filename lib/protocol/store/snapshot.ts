@@ -10,7 +10,7 @@ import { anything, array, natural, read, string } from '../../base/wire/decode.j
 import { brokenInvariantsAsync } from './invariants.js'
 import { packRow, unpackRow } from './row-codec.js'
 import type { StoreRow } from './rows.js'
-import { Tables } from './tables.js'
+import { bulkKinds, Tables } from './tables.js'
 
 export const snapshotChunkBytes = 256 * 1024
 const format = 'skein store'
@@ -83,8 +83,26 @@ class FrameWriter {
  * Rebuilds the tables from a snapshot. Chunks may have any size.
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the snapshot has another format, is incomplete, or violates an invariant
  */
-export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promise<Tables> {
-  const reader = new SnapshotReader()
+export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>, rows: 'all' | 'without-bulk' = 'all'): Promise<Tables> {
+  const tables = new Tables()
+  tables.version = await readRows(chunks, (row) => {
+    if (rows === 'all' || !bulkKinds.has(row.kind)) tables.write(row)
+  })
+  const broken = await brokenInvariantsAsync(tables)
+  if (broken.length > 0) throw badSnapshotError(`it does not hold together: ${broken.join('; ')}`)
+  return tables
+}
+
+/** Adds the rows that `tablesFromChunks` has verified but left out. */
+export async function addBulkRows(tables: Tables, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  await readRows(chunks, (row) => {
+    if (bulkKinds.has(row.kind)) tables.write(row)
+  })
+}
+
+/** Resolves with the snapshot's version. */
+async function readRows(chunks: AsyncIterable<Uint8Array>, take: (row: StoreRow) => void): Promise<number> {
+  const reader = new SnapshotReader(take)
   let pending: Uint8Array = new Uint8Array()
   for await (const chunk of chunks) {
     // This also copies the chunk, whose buffer the caller may reuse.
@@ -92,7 +110,7 @@ export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promi
     pending = bytes.subarray(takeFrames(bytes, reader))
   }
   if (pending.length > 0) throw badSnapshotError('it ends in the middle of a row')
-  return await reader.finish()
+  return reader.finish()
 }
 
 /** Passes each complete frame to the reader, and returns the offset after the last one. */
@@ -110,9 +128,14 @@ function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
 }
 
 class SnapshotReader {
-  readonly #tables = new Tables()
+  readonly #take: (row: StoreRow) => void
+  #version = 0
   #state: 'header' | 'rows' | 'done' = 'header'
   #rows = 0
+
+  constructor(take: (row: StoreRow) => void) {
+    this.#take = take
+  }
 
   take(frame: unknown): void {
     if (this.#state === 'done') throw badSnapshotError('it goes on after its end')
@@ -121,11 +144,9 @@ class SnapshotReader {
     else this.#takeRow(unpackRow(frame, `snapshot[${this.#rows}]`))
   }
 
-  async finish(): Promise<Tables> {
+  finish(): number {
     if (this.#state !== 'done') throw badSnapshotError(`it ends early, after ${this.#rows} rows`)
-    const broken = await brokenInvariantsAsync(this.#tables)
-    if (broken.length > 0) throw badSnapshotError(`it does not hold together: ${broken.join('; ')}`)
-    return this.#tables
+    return this.#version
   }
 
   #takeHeader(frame: unknown): void {
@@ -134,12 +155,12 @@ class SnapshotReader {
       throw badSnapshotError(`expected the format "${format}", got "${String(name)}"`)
     if (version !== formatVersion)
       throw badSnapshotError(`its format version is ${String(version)}, this version reads ${formatVersion}`)
-    this.#tables.version = natural(index, 'snapshot index')
+    this.#version = natural(index, 'snapshot index')
     this.#state = 'rows'
   }
 
   #takeRow(row: StoreRow): void {
-    this.#tables.write(row)
+    this.#take(row)
     this.#rows++
   }
 

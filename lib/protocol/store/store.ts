@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../base/assert.js'
-import { deferred } from '../../base/async/deferred.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -23,13 +23,14 @@ import { AppliedIndexMarker } from './applied-index.js'
 import { type ApplyResult, applyCommand } from './apply.js'
 import { type Op, operationOf } from './command.js'
 import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
+import { footprintOf } from './footprint.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import { MemoryGuard } from './memory-guard.js'
 import { OpenPutRun, type PutRun } from './put-run.js'
 import { resolveServiceOps } from './resources/service/decide.js'
 import type { RowKind, StoreRow } from './rows.js'
-import { snapshotChunksAsync, tablesFromChunks } from './snapshot.js'
+import { addBulkRows, snapshotChunksAsync, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
 import type { StoreView } from './view.js'
 import type { RecordChange, StoreChange } from './watch/changes.js'
@@ -80,6 +81,9 @@ export type AcceptedOutcome = Extract<CommandOutcome, { ok: true }>
 /** Called once per batch of applied entries. Must not throw, and must not submit synchronously. */
 export type ChangeListener = (changes: readonly RecordChange[], version: number) => void
 
+/** Up to this size, a restore keeps the old tables until the new ones are complete, so that no read waits. */
+const smallTablesBytes = 4 * 1024 * 1024
+
 export class Store implements AsyncDisposable {
   /** The clock behind every timestamp in the tables. */
   readonly time: LeaderTime
@@ -94,6 +98,8 @@ export class Store implements AsyncDisposable {
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
   #run: OpenPutRun | undefined
+  #isRestoring = false
+  #reloading: Deferred<undefined> | undefined
   /** Changes that have been applied but not yet sent to watchers. */
   #unpublished: RecordChange[] = []
 
@@ -199,16 +205,41 @@ export class Store implements AsyncDisposable {
 
   /**
    * Replaces the tables. Watchers get a resync, listeners an empty list of changes.
+   * @param reread Reads the snapshot again. With it, large tables are never in memory twice: the first pass verifies all rows, and
+   * the second loads the keys and jobs once the old ones are dropped.
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE for a damaged snapshot: nothing is changed
    */
-  async restore(chunks: AsyncIterable<Uint8Array>, { index }: { readonly index: number }): Promise<void> {
-    const tables = await tablesFromChunks(chunks)
+  async restore(
+    chunks: AsyncIterable<Uint8Array>,
+    { index }: { readonly index: number },
+    reread?: () => AsyncIterable<Uint8Array>,
+  ): Promise<void> {
+    this.#isRestoring = true
+    try {
+      await this.#restore(chunks, index, reread)
+    } finally {
+      this.#isRestoring = false
+    }
+  }
+
+  /** True while new tables are being built, which `view` does not show yet. */
+  get isRestoring(): boolean {
+    return this.#isRestoring
+  }
+
+  async #restore(chunks: AsyncIterable<Uint8Array>, index: number, reread?: () => AsyncIterable<Uint8Array>): Promise<void> {
+    const { heapBytes, bufferBytes } = footprintOf(this.#tables)
+    const secondPass = heapBytes + bufferBytes > smallTablesBytes ? reread : undefined
+    const tables = await tablesFromChunks(chunks, secondPass ? 'without-bulk' : 'all')
     if (tables.version > index) {
       const message = `snapshot of the store: holds entries up to ${tables.version}, but was sent for ${index}`
       throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: 'snapshot' })
     }
+    if (secondPass !== undefined) await this.#reloadBulk(tables, secondPass())
     tables.version = index
     this.#tables = tables
+    this.#reloading?.resolve(undefined)
+    this.#reloading = undefined
     this.#run = undefined
     this.time.restore(tables)
     this.#unpublished = []
@@ -219,6 +250,32 @@ export class Store implements AsyncDisposable {
       each.writes = this.#writesOf(each.kinds)
       each.listener()
     }
+  }
+
+  /** Like `restore`, for Raft, which has the snapshot in a file. */
+  install(read: () => AsyncIterable<Uint8Array>, at: { readonly index: number }): Promise<void> {
+    return this.restore(read(), at, read)
+  }
+
+  /** An error here stops the manager, so the reads that wait are sent elsewhere. */
+  async #reloadBulk(tables: Tables, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const reloading = deferred<undefined>()
+    reloading.promise.catch(() => undefined) // no read may be waiting
+    this.#reloading = reloading
+    this.#run = undefined
+    this.#tables.dropBulk()
+    try {
+      await addBulkRows(tables, chunks)
+    } catch (cause) {
+      const message = 'this manager could not load a snapshot; use another manager'
+      reloading.reject(new SkeinError('ERR_SKEIN_STOPPED', message, { what: 'peer' }, { cause }))
+      throw cause
+    }
+  }
+
+  /** Set while `restore` has dropped the keys and queues. A read of them must wait for it. */
+  get reloading(): Promise<undefined> | undefined {
+    return this.#reloading?.promise
   }
 
   /**

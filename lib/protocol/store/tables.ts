@@ -16,6 +16,13 @@ interface TableEntry {
   writes: number
 }
 
+const bulkResources = [resources.keys, resources.queues]
+/** The kinds that hold most of a large state. No invariant involves them, and a follower reads them only for its callers. */
+export const bulkKinds: ReadonlySet<string> = new Set(bulkResources.flatMap(({ kinds }) => Object.keys(kinds)))
+
+/** A getter has the same position in all tables. */
+const getterNames: string[] = []
+
 export interface Tables extends TableReaders {}
 
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the constructor adds the members of every resource's view
@@ -23,12 +30,21 @@ export class Tables {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
   weighedBytes = 0
-  readonly #entries: Readonly<Record<RowKind, TableEntry>>
+  #entries = {} as Readonly<Record<RowKind, TableEntry>>
   readonly #getters: (() => unknown)[] = []
 
   constructor() {
+    this.#open(Object.values(resources))
+  }
+
+  /** Empties the tables of `bulkKinds` at once. Nobody is notified. */
+  dropBulk(): void {
+    this.#open(bulkResources)
+  }
+
+  #open(all: readonly (typeof resources)[keyof typeof resources][]): void {
     const entries: [string, TableEntry][] = []
-    for (const { tables, view } of Object.values(resources).map((each) => each.open())) {
+    for (const { tables, view } of all.map((each) => each.open())) {
       for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#addViewMember(name, member)
       for (const [kind, table] of Object.entries(tables))
         entries.push([
@@ -36,7 +52,7 @@ export class Tables {
           { table, isFlat: rowKinds[kind as RowKind].isFlat, isWeighed: weighedKinds.has(kind as RowKind), writes: 0 },
         ])
     }
-    this.#entries = Object.fromEntries(entries) as Record<RowKind, TableEntry>
+    this.#entries = Object.fromEntries([...Object.entries(this.#entries), ...entries]) as Record<RowKind, TableEntry>
   }
 
   read({ kind, key, record }: RowRef & { readonly record?: unknown }): StoreRow {
@@ -68,7 +84,8 @@ export class Tables {
       return
     }
     // Getters go through the prototype. V8 keeps an object with getters of its own as a dictionary, which slows every read.
-    const at = this.#getters.push(member.get) - 1
+    const at = getterNames.includes(name) ? getterNames.indexOf(name) : getterNames.push(name) - 1
+    this.#getters[at] = member.get
     if (name in this) return
     Object.defineProperty(Tables.prototype, name, {
       get(this: Tables) {

@@ -386,7 +386,8 @@ export class RaftLoop {
     const { clock, stateMachine } = this.options
     const beganMs = clock.now()
     if (this.applier.isPaused) await this.snapshotter.captured()
-    await stateMachine.restore(this.disk.readSnapshot({ index, term }), { index, term })
+    const read = () => this.disk.readSnapshot({ index, term })
+    await (stateMachine.install?.(read, { index, term }) ?? stateMachine.restore(read(), { index, term }))
     this.applier.restored(index, term, confState)
     this.snapshotter.installed(index)
     this.counts.snapshotsInstalled++

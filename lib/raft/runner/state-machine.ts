@@ -31,6 +31,8 @@ export interface StateMachine<Snapshot extends AnySnapshot = SnapshotChunks> {
   snapshot(): Snapshot
   /** Replaces the whole state by that of a snapshot at `at.index`. */
   restore(chunks: AsyncIterable<Uint8Array>, at: EntryPosition): Promise<void>
+  /** If present, it restores a snapshot from the leader in place of `restore`, and may read it several times. @internal */
+  install?(read: () => AsyncIterable<Uint8Array>, at: EntryPosition): Promise<void>
 }
 
 /** The index and term that identify one entry of the log. */

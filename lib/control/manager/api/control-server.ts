@@ -188,6 +188,9 @@ export class ControlServer implements ControlCaller {
   }
 
   #handle<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
+    const { reloading } = this.#deps.store
+    if (reloading !== undefined && traitsOf(method).stale !== 'always')
+      return reloading.then(() => this.#handle(method, params, head))
     const unredacted = this.#handlers[method] as (params: MethodParams<M>, context: CallContext) => Promise<MethodResult<M>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
     const redact = this.#checkAccessKey(method, principal)

@@ -20,11 +20,18 @@ export class ManagersMemory {
   readonly #own: OwnMemory | undefined
   #cached: { readonly atMs: number; readonly voters: readonly VoterMemory[] } | undefined
 
-  constructor(options: ManagerOptions, store: Pick<Store, 'view'>, voters: Pick<Voters, 'nodes' | 'reachable'>) {
+  constructor(options: ManagerOptions, store: Pick<Store, 'view' | 'isRestoring'>, voters: Pick<Voters, 'nodes' | 'reachable'>) {
     this.#options = options
     this.#store = store
     this.#voters = voters
-    this.#own = options.heap && new OwnMemory(options.heap, options.clock, () => footprintOf(store.view()).heapBytes)
+    this.#own =
+      options.heap &&
+      new OwnMemory(
+        options.heap,
+        options.clock,
+        () => footprintOf(store.view()).heapBytes,
+        () => store.isRestoring,
+      )
   }
 
   stop(): void {

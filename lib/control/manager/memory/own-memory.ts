@@ -30,12 +30,13 @@ export class OwnMemory {
   #earlierData: Reading
   #suggestedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(heap: Heap, clock: Pick<Clock, 'now'>, dataBytes: () => number) {
+  /** @param isRestoring Half-built tables would count as the app's, so readings are ignored meanwhile. */
+  constructor(heap: Heap, clock: Pick<Clock, 'now'>, dataBytes: () => number, isRestoring = (): boolean => false) {
     this.#heap = heap
     this.#clock = clock
     this.#dataBytes = dataBytes
     this.#earlierData = { atMs: clock.now(), bytes: dataBytes() }
-    this.stop = heap.onCollected(() => this.#collected())
+    this.stop = heap.onCollected(() => isRestoring() || this.#collected())
   }
 
   read(): ManagerMemory {

@@ -46,6 +46,10 @@ export class EncryptedMachine implements StateMachine {
   restore(chunks: AsyncIterable<Uint8Array>, at: EntryPosition): Promise<void> {
     return this.#machine.restore(openEach(chunks, this.#snapshots, at.index), at)
   }
+
+  install(read: () => AsyncIterable<Uint8Array>, at: EntryPosition): Promise<void> {
+    return this.#machine.install?.(() => openEach(read(), this.#snapshots, at.index), at) ?? this.restore(read(), at)
+  }
 }
 
 /** Encrypts each chunk of a snapshot, bound to its position. */
