@@ -27,6 +27,7 @@ import { keyFile, noRecords } from '../protocol/security/index.js'
 import type { Ingress } from '../runtime/ingress/index.js'
 import { sharedStorage } from './directory/shared-storage.js'
 import { rejectLostLog, type StateDir, type StoredIdentity } from './directory/state-dir.js'
+import { describeCatchUp } from './joining/catch-up.js'
 import { ownRecordGone } from './joining/check-own-record.js'
 import { foundingRecordsOf } from './joining/enter-cluster.js'
 import type { StartupWatch } from './joining/startup-watch.js'
@@ -226,7 +227,9 @@ export class ManagerPart {
       known: onLeaderUnseen,
     }).then((error) => error && startupWatch.fail(error))
     try {
-      await startupWatch.waitFor('a leader is known', this.#leaderKnown())
+      await startupWatch.waitFor('a leader is known', this.#leaderKnown(), () =>
+        describeCatchUp(this.manager.raft.status().transfers, this.manager.store.isRestoring),
+      )
     } finally {
       waiting.abort()
     }

@@ -94,6 +94,7 @@ export type ProblemTopic =
   | 'lag'
   | 'dataMemory'
   | 'appHeap'
+  | 'jobStorage'
   | 'elections'
   | 'dial'
   | 'tunnel'

@@ -15,7 +15,7 @@ import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import { sumBy } from '../../base/values/sum.js'
 import type { ClientDeps } from '../../control/client/calls.js'
-import { roundUpMs, transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
+import { roundUpMs, transactionBytesMax, transactionItemsMax, valueBytesMax } from '../../model/apps/kv.js'
 import { numberedIds } from '../../model/apps/put-run.js'
 import { rejectBareNumber, rejectUndefinedCondition } from '../../model/option-mistakes.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
@@ -98,9 +98,10 @@ export function kvOver(
     rejectUndefinedCondition(name, o, 'ifVersion', "for a key that may be missing, write entry?.version ?? 'absent'")
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: copyBytes(value), ...conditionOf(o) }, name)
+    rejectLargeValue(name, params.key, params.value)
     if (ttlMs === undefined && ephemeral === false)
       return await order.write([params.key], 'plain', head, (rest) => caller.call('kv.put', params, rest))
-    checkPutWithLifetime(name, params, roundUpMs(ttlMs), ephemeral)
+    checkPutWithLifetime(name, roundUpMs(ttlMs), ephemeral)
     const lasting = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
     return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [lasting], head)
   }
@@ -160,19 +161,15 @@ export function kvOver(
 }
 
 /** A put with a lifetime is sent as a transaction. These checks come first, so that an error names the put's own option. */
-function checkPutWithLifetime(
-  name: string,
-  { key, value, ifVersion }: MethodParams<'kv.put'>,
-  ttlMs: unknown,
-  ephemeral: unknown,
-): void {
+function checkPutWithLifetime(name: string, ttlMs: unknown, ephemeral: unknown): void {
   if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `${name}: ttlMs: ${ttlMessage}`, ttlMs)
   if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', `${name}: ephemeral: expected true or false`, ephemeral)
-  // A condition repeats the key.
-  const size = Buffer.byteLength(key) * (ifVersion === undefined ? 1 : 2) + value.length
-  if (size <= transactionBytesMax) return
-  const message = `${name}: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'value', size, limit: transactionBytesMax })
+}
+
+function rejectLargeValue(name: string, key: string, { length: size }: Uint8Array): void {
+  if (size <= valueBytesMax) return
+  const message = `${name}: the value of key ${key} has ${size} bytes, at most ${valueBytesMax}; split it, or store it elsewhere`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'value', size, limit: valueBytesMax })
 }
 
 function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[] {
@@ -184,6 +181,7 @@ function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[
 }
 
 function rejectTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
+  for (const { key, value } of items) if (value !== undefined) rejectLargeValue('kv.transaction', key, value)
   const size = sumBy(items, ({ key, value }) => Buffer.byteLength(key) + (value?.length ?? 0))
   if (size <= transactionBytesMax) return
   const message = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`

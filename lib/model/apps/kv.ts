@@ -24,3 +24,6 @@ export interface KeyValue extends InNamespace {
 export function roundUpMs<Value>(value: Value): Value | number {
   return typeof value === 'number' && value > 0 ? Math.ceil(value) : value
 }
+
+/** Largest value of a key. */
+export const valueBytesMax = 1024 * 1024

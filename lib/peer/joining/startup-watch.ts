@@ -44,6 +44,8 @@ export class StartupWatch {
   #waits = 0
   /** The latest error, for the log. */
   #lastError: string | undefined
+  /** The node that `#lastError` is about. A link to it ends the error. */
+  #lastErrorNode: string | undefined
   #keyUnknownSinceMs: number | undefined
 
   constructor(deps: StartupWatchDeps) {
@@ -66,8 +68,10 @@ export class StartupWatch {
     const { node } = this.#deps
     pool.observe((event) => {
       if (event.type === 'up') this.#nodesRejectingRoot.delete(event.node)
+      if (event.type === 'up' && event.node === this.#lastErrorNode) this.#lastError = undefined
       if (event.type !== 'missed') return
       this.recordError(event.error)
+      this.#lastErrorNode = event.node
       const { error } = event
       // Only a manager can tell a starting manager whether it was merely forgotten.
       const mayTell =
@@ -119,6 +123,7 @@ export class StartupWatch {
     this.#keyUnknownSinceMs = isKeyUnknown ? (this.#keyUnknownSinceMs ?? nowMs) : undefined
     // This error advises emptying the directory, which is wrong while the managers may still learn of the key.
     const mayBeTemporary = this.#keyUnknownSinceMs !== undefined && nowMs - this.#keyUnknownSinceMs < keyKnownWithinMs
+    this.#lastErrorNode = undefined
     this.#lastError = mayBeTemporary ? keyUnknownMessage : messageOf(error)
   }
 
@@ -127,7 +132,7 @@ export class StartupWatch {
    * @param progress describes the progress for each log line
    * @throws {SkeinError} ERR_SKEIN_STOPPED, or why this peer cannot go on, or what `done` rejects with
    */
-  async waitFor(what: string, done: Promise<void>, progress?: () => string): Promise<void> {
+  async waitFor(what: string, done: Promise<void>, progress?: () => string | undefined): Promise<void> {
     const { stopping } = this.#deps
     const stopped = deferred<never>()
     const onAbort = (): void =>
@@ -146,7 +151,7 @@ export class StartupWatch {
   }
 
   /** Returns a function that stops the logging. */
-  #logWhileWaiting(what: string, progress: (() => string) | undefined): () => void {
+  #logWhileWaiting(what: string, progress: (() => string | undefined) | undefined): () => void {
     const { clock, logger } = this.#deps
     const beganMs = clock.now()
     let cancel = (): void => undefined

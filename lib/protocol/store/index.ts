@@ -8,11 +8,11 @@
  * @module
  */
 
+export { valueBytesMax } from '../../model/apps/kv.js'
 export { applyCommand } from './apply.js'
 export { commandBytesMax, decodeCommand, decodeEntry, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'
 export { findConfig, findNetwork, findNode, findSecret, findService, findTask } from './queries.js'
-export { valueBytesMax } from './resources/kv/ops.js'
 export { snapshotChunks, tablesFromChunks } from './snapshot.js'
 export { type AcceptedOutcome, type ChangeListener, type Propose, rejectionOf, Store } from './store.js'
 export { Tables } from './tables.js'

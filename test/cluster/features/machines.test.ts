@@ -12,7 +12,7 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { releaseLevel } from '../../../lib/base/version.js'
 import { connect, createPeer, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../../lib/index.js'
-import { valueBytesMax } from '../../../lib/protocol/store/resources/kv/ops.js'
+import { valueBytesMax } from '../../../lib/model/apps/kv.js'
 import { codec, Ledger, large } from '../../unit/features/machines/ledger.js'
 import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
 

@@ -16,6 +16,7 @@ import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
 import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { shareOfQueueStorage } from '../../../protocol/store/resources/queue/capacity.js'
+import { findFullStorage } from './full-storage.js'
 
 /** Dead jobs are never evicted, so the problem escalates while most of the storage is still free. */
 const deadShareMax = 0.25
@@ -26,7 +27,10 @@ const hungMs = 30_000
 /** A schedule with a short interval skips a few times whenever one job is slow. */
 const skippingMs = 30_000
 
-export const queueProblems = { finders: [findQueues], endings: { queue: endOfQueue } }
+export const queueProblems = {
+  finders: [findQueues, findFullStorage],
+  endings: { queue: endOfQueue, jobStorage: () => recovered },
+}
 
 export function* findQueues(context: ProblemContext): Generator<FoundProblem> {
   for (const queue of context.view.queues.all())

@@ -93,6 +93,7 @@ t.test('locks have a limit of their own', async (t) => {
 
 t.test('values are limited by the memory of the container', async (t) => {
   const { kv } = await start(t, 'm1', new ScriptedHeap(100, 5))
+  await t.rejects(kv.put('a', Buffer.alloc(20_000_000)), { message: /value of key a has 20000000 bytes, at most 1048576/ })
   await kv.put('a', Buffer.alloc(1_000_000))
   const puts = await Promise.allSettled(['b', 'c'].map((key) => kv.put(key, Buffer.alloc(1_000_000))))
   t.match(puts, [{ status: 'fulfilled' }, { reason: { ...full, message: /container or host has 5 MiB.*more memory/ } }])

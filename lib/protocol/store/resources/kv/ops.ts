@@ -5,7 +5,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
-import type { KeyValue } from '../../../../model/apps/kv.js'
+import { type KeyValue, valueBytesMax } from '../../../../model/apps/kv.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
@@ -16,8 +16,6 @@ import { keyRow } from './rows.js'
 
 /** Longest key, in bytes of UTF-8. */
 export const keyBytesMax = 512
-/** Largest value of a key. */
-export const valueBytesMax = 1024 * 1024
 /** The limit on all keys and values of `default` together. Every manager holds them in memory. */
 export const allKeysBytesMax = 512 * 1024 * 1024
 /** One command deletes all keys of a lease. More keys would stall every manager for a large part of an election timeout. */
