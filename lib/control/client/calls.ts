@@ -3,6 +3,7 @@
  * option, and streaming logs. A goal is a state to wait for, such as a converged service. To follow a goal is to watch its
  * progress until it is reached or fails.
  */
+
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -23,6 +24,7 @@ import { readParams } from '../../protocol/contract/read-params.js'
 import type { ServiceLogOptions } from '../../protocol/contract/services.js'
 import type { Followed, FollowOptions, Goal } from '../../protocol/contract/watch.js'
 import { followGoals } from './follow/follow.js'
+import { logPage } from './log-pages.js'
 import { withReasons } from './with-reasons.js'
 
 /** The most task start failures that one wait reports for each service. A thousand replicas usually fail for the same reason. */
@@ -114,6 +116,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
         'grep',
         'ignoreCase',
         'head',
+        'after',
         'traces',
         'coverage',
         'until',
@@ -122,7 +125,8 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
       ],
       sharedOptions,
     )
-    return caller.stream('logs', readParams('logs', logRequest(which, o), name), o?.signal)
+    const request = readParams('logs', logRequest(which, o), name)
+    return logPage((page) => caller.stream('logs', page, o?.signal), request, o?.after)
   }
   const warn = (o: WarningOptions | undefined, code: WarningCode, text: string): void =>
     o?.onWarning === undefined ? warnings.ofResult(text, code) : warnerOf(o, code)(text)

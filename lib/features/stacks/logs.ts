@@ -7,6 +7,7 @@ import { setMaxListeners } from 'node:events'
 import { anySignal } from '../../base/async/any-signal.js'
 import { Channel } from '../../base/async/channel.js'
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
+import { mergeSorted } from '../../base/async/merge-sorted.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -45,11 +46,18 @@ export async function* stackLogs(deps: LogDeps, stack: string, o: StackLogOption
   const names = refs && membersNamed(stack, refs, known)
   const chosen = (services: readonly Service[]) => services.filter(({ name }) => names?.includes(name) ?? true)
   if (o.follow) return yield* follow(deps, async (signal) => chosen(await list(signal)), options)
-  const limit = limitConcurrency(readsAtOnceMax)
+  const [limit, notices] = [limitConcurrency(readsAtOnceMax), [] as StackLogLine[]]
   const sources = chosen(all).flatMap((service) => [preDeployLines(deps, service, options), linesOf(deps, service, options)])
-  const lines = (await Promise.all(sources.map((source) => limit(() => gathered(source))))).flat()
-  yield* lines.filter(({ notice }) => notice === undefined).sort((a, b) => a.at.getTime() - b.at.getTime())
-  yield* lines.filter(({ notice }) => notice !== undefined)
+  try {
+    const firsts = await Promise.all(sources.map((source) => limit(() => source.next())))
+    const opened = sources.map((rest, at) => ({ items: prefixed(firsts[at], rest) }))
+    for await (const line of mergeSorted(opened, ({ at }) => at.getTime()))
+      if (line.notice === undefined) yield line
+      else notices.push(line)
+  } finally {
+    await Promise.all(sources.map((source) => source.return(undefined)))
+  }
+  yield* notices
 }
 
 async function* follow(
@@ -166,8 +174,7 @@ async function* preDeployLines(deps: LogDeps, service: Service, options: LogOpti
   for await (const line of linesOf(deps, service, options, preDeployNameOf(service))) yield { ...line, isPreDeploy: true }
 }
 
-async function gathered<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
-  const all: T[] = []
-  for await (const item of items) all.push(item)
-  return all
+async function* prefixed<T>(first: IteratorResult<T> | undefined, rest: AsyncIterable<T>): AsyncGenerator<T> {
+  if (first?.done === false) yield first.value
+  yield* rest
 }

@@ -28,6 +28,7 @@ const lineSchema = v.object({
   bytes: v.exactOptional(v.pipe(v.instance(Uint8Array), v.maxLength(1024 * 1024))),
   continues: v.exactOptional(v.literal(true)),
   unfinished: v.exactOptional(v.literal(true)),
+  isSorted: v.exactOptional(v.literal(true)),
   agedMs: v.exactOptional(timeMs),
   deletedMs: v.exactOptional(timeMs),
   task: v.exactOptional(v.pipe(v.string(), v.maxLength(64))),

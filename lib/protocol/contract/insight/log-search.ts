@@ -15,6 +15,9 @@ export interface LogLimit {
 /** A search yields at most this much. The leader holds the response in memory, to sort it. */
 export const searchLimit: LogLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
 
+/** A read with `tail` is held in memory too. One without it is streamed, and has no limit. */
+export const tailLimit: LogLimit = { lines: 50_000, chars: 16 * 1024 * 1024 }
+
 /** Lines can pass from a driver to a reader without any I/O. After this many, the event loop gets a turn. */
 export const linesPerTick = 500
 

@@ -28,6 +28,8 @@ export interface LogLine {
   readonly continues?: true
   /** The running process has not ended this line yet. Only a search without `follow` yields such a line. */
   readonly unfinished?: true
+  /** The position after this line, for the option `after`. Only a read with `head` has it. */
+  readonly cursor?: string
   /**
    * The line is from skein, and says why the response is incomplete. Its `task` is ''.
    * - `unanswered`: `node` did not respond. If `node` is '', no manager responded.
@@ -48,6 +50,8 @@ export interface LogSearchOptions extends LogOptions {
   readonly until?: Date | undefined
   /** The number of oldest lines to return. It does not go with `tail`, `follow` or `access`. */
   readonly head?: number | undefined
+  /** Continues after the line with this `cursor`, also within a millisecond. It needs `head`, and the same filters. */
+  readonly after?: string | undefined
   /** A match of `grep` brings the whole stack trace that it begins or is part of. Default false. */
   readonly traces?: boolean | undefined
   /** Yields every notice: also `tailed`, and `deleted` and `unanswered` in a read without a filter. Default false. */
@@ -86,9 +90,11 @@ const logRequest = v.strictObject({
  * node's time: a following reader gets the earlier lines in this response, and must follow the tasks from then on.
  * @internal
  */
-export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
+export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice' | 'cursor'> {
   readonly task?: string
   readonly mark?: 'begin' | 'full' | 'late'
+  /** On the first mark: the lines follow in the order of time. A node of 0.10.0 sends one task after the other. */
+  readonly isSorted?: true
   /**
    * Lines up to these times may have been deleted, because of their age (`agedMs`) or to free disk space (`deletedMs`). They are
    * sent at the end of the response in a second `begin` mark.

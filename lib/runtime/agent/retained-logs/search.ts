@@ -3,6 +3,7 @@
  * have, scans from the requested end, and stops when it has enough. A "listed" task is one that the node still has. Marker lines
  * tell the reader that the scan ran out of time (`late`) or hit a size limit (`full`).
  */
+
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
@@ -14,26 +15,20 @@ import {
   isSearch,
   LineMatcher,
   type LogFilter,
-  type LogLimit,
   linesPerTick,
   matchingLines,
   searchResultBuffer,
+  tailLimit,
   textTest,
 } from '../../../protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/logs.js'
 import { decodeLines, isNotice } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
-import { extentsOf, type LineSource, linesAfter, type SegmentExtent } from './unarchived-lines.js'
+import { type RetainedLog, streamLogs } from './stream.js'
+import { extentsOf, linesAfter, linesBefore } from './unarchived-lines.js'
 
-/** One task's log. `source` reads from its driver, and is undefined once the task is removed. */
-interface SearchedLog {
-  readonly task: string
-  /** The task's segments (chunks of its log) in the archive, each with its size when the request began. */
-  readonly extents: readonly SegmentExtent[]
-  readonly source: LineSource | undefined
-  /** The archive is known to have the task's newest lines. */
-  readonly isCurrent: boolean
+interface SearchedLog extends RetainedLog {
   readonly unfinished: readonly UnitLogLine[]
 }
 
@@ -43,8 +38,6 @@ interface SearchedLog {
  */
 type Found = BoundedLines<NodeLine>
 
-/** Outside a search, this much is read of each listed task, and of all other tasks together. */
-const readLimit: LogLimit = { lines: 200_000, chars: 48 * 1024 * 1024 }
 /** The time limit of a scan, which is enough for several times the default archive size. The leader waits longer. */
 const scanMs = 15_000
 /**
@@ -64,16 +57,18 @@ export async function* searchRetainedLogs(
   const beganMs = clock.wallMs()
   const marked = (mark: NodeLine['mark'] & string): NodeLine => ({ mark, stream: 'stderr', at: new Date(beganMs), text: '' })
   // The first marker carries this node's time. A reader that follows gets the earlier lines here, and streams the later ones.
-  yield marked('begin')
+  const isStreamed = !isSearch(request) && request.tail === undefined
+  yield { ...marked('begin'), ...(isStreamed && { isSorted: true }) }
   if (request.tail === 0) return
   await archive.flush()
   const logs = logsOf(collector, service, request.kept ?? {})
   const listed = logs.filter(({ source }) => source !== undefined)
-  // A search (a request with `grep`, `untilMs` or `head`) has one limit for all tasks. A plain read has one for each group.
+  // A search (a request with `grep`, `untilMs` or `head`) has one limit for all tasks. A tail has one for each group.
   const groups = isSearch(request) ? [logs] : [...listed.map((log) => [log]), logs.filter(({ source }) => source === undefined)]
   const filter = request.follow ? { ...request, untilMs: beganMs - 1 } : request
-  for (const group of groups) {
-    const found: Found = isSearch(request) ? searchResultBuffer(request) : new BoundedLines(readLimit, request.tail)
+  if (isStreamed && (yield* streamLogs(archive, logs, filter, signal)) && !signal.aborted) yield marked('late')
+  for (const group of isStreamed ? [] : groups) {
+    const found: Found = isSearch(request) ? searchResultBuffer(request) : new BoundedLines(tailLimit, request.tail)
     const late = new AbortController()
     const cancel = clock.after(scanMs, () => late.abort())
     const abort = (): void => late.abort()
@@ -186,14 +181,6 @@ async function scanSegments(
 /** Testing a segment as one text is many times as fast as decoding its lines. That misses only cut lines and other encodings. */
 function mayMatch(records: Buffer, test: (text: string) => boolean): boolean {
   return !isUtf8(records) || records.includes('Z stdout+') || records.includes('Z stderr+') || test(records.toString())
-}
-
-async function* linesBefore(beforeMs: number, lines: AsyncIterable<UnitLogLine>): AsyncGenerator<UnitLogLine> {
-  for await (const line of lines) {
-    if (isNotice(line)) continue
-    if (line.at.getTime() >= beforeMs) return
-    yield line
-  }
 }
 
 async function* paced(lines: AsyncIterable<UnitLogLine>, signal: AbortSignal): AsyncGenerator<UnitLogLine> {

@@ -108,3 +108,12 @@ async function positionAfter(archive: LogArchive, extents: readonly SegmentExten
   position.request()
   return { sinceMs, position }
 }
+
+/** The lines of a driver that are older than those in the archive. */
+export async function* linesBefore(beforeMs: number, lines: AsyncIterable<UnitLogLine>): AsyncGenerator<UnitLogLine> {
+  for await (const line of lines) {
+    if (isNotice(line)) continue
+    if (line.at.getTime() >= beforeMs) return
+    yield line
+  }
+}

@@ -29,7 +29,7 @@ export const retryMs = 1_000
 /** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
 export const waitingCharsMax = 256 * 1024
 /** The size limit of one sorted response, which is held in memory. */
-export const charsMax = 256 * 1024 * 1024
+const charsMax = 32 * 1024 * 1024
 
 /**
  * Merges the logs of several tasks. Without `follow`, the lines are sorted by time and the stream ends. With `follow`, lines

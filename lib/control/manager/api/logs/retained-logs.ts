@@ -3,9 +3,14 @@
  * lists. Every node is asked, because the store does not record where such tasks ran. Notices are extra lines that tell the
  * reader what is missing.
  */
+
 import { setMaxListeners } from 'node:events'
+import { Readable } from 'node:stream'
 import { abortable } from '../../../../base/async/abort.js'
 import { anySignal } from '../../../../base/async/any-signal.js'
+import { Channel } from '../../../../base/async/channel.js'
+import { deferred } from '../../../../base/async/deferred.js'
+import { mergeSorted } from '../../../../base/async/merge-sorted.js'
 import { messageOf } from '../../../../base/errors.js'
 import { setImmediate } from '../../../../base/timers.js'
 import type { Node } from '../../../../model/nodes/node.js'
@@ -14,13 +19,14 @@ import { parseTaskId, type Task, taskId } from '../../../../model/tasks/task.js'
 import {
   BoundedLines,
   isSearch,
-  type LogLimit,
   linesPerTick,
   searchResultBuffer,
+  sizeOf,
+  tailLimit,
 } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
 import type { ControlDeps } from '../deps.js'
-import { charsMax, cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withExtraLine } from './merge-logs.js'
+import { cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withExtraLine } from './merge-logs.js'
 
 export type LogDeps = Pick<ControlDeps, 'store' | 'agentLogs' | 'clock'>
 
@@ -57,9 +63,10 @@ interface NodeLogResponse {
  * tasks, so that an unrelated node that hangs hardly delays it.
  */
 const firstResponseMs = { search: 5_000, listed: 30_000, other: 2_000 }
-/** The time for a node's whole response. A node ends its own scan after 15 s. */
+/** The time for a node's whole response, or for each line that it streams. A node ends its own scan after 15 s. */
 const fullResponseMs = { search: 25_000, plain: 300_000 }
-const readLimit: LogLimit = { lines: Infinity, chars: charsMax / 2 }
+/** The lines of one node that may wait for a slow reader. */
+const waitingCharsMax = 32 * 1024
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function rejectConflicts({ follow, untilMs, head, tail, access }: LogRequest): void {
@@ -85,7 +92,10 @@ export async function* retainedLogs(
   const stopped = anySignal(signal ? [signal] : [])
   setMaxListeners(0, stopped) // each node adds a listener
   const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed }
-  const { lines, notices, responses } = await gatherLogs(sources, scope, request, stopped)
+  const isStreamed = !searches && request.tail === undefined
+  const { lines, notices, responses } = isStreamed
+    ? yield* streamLogs(sources, scope, request, stopped)
+    : await gatherLogs(sources, scope, request, stopped)
   if (stopped.aborted) return
   const byNode = new Map<string | undefined, NodeLogResponse>(responses.map((response) => [response.node.id, response]))
   if (!searches && !request.follow) {
@@ -115,14 +125,54 @@ export async function* retainedLogs(
 
 const byTime = (a: LogLine, b: LogLine): number => a.at.getTime() - b.at.getTime()
 
+/** Yields the nodes' existing lines in the order of time, as fast as the reader takes them. Returns the rest as `gatherLogs` does. */
+async function* streamLogs(sources: Sources, scope: LogScope, request: LogRequest, signal: AbortSignal) {
+  const over = new AbortController()
+  const stopped = anySignal([signal, over.signal])
+  setMaxListeners(0, stopped)
+  const hosts = new Set(sources.listed.map(({ node }) => node))
+  const unsorted = new BoundedLines<LogLine>(tailLimit)
+  const queries = Array.from(sources.nodes, (node) => {
+    const items = new Channel<LogLine>(waitingCharsMax, sizeOf)
+    const sorted = deferred<undefined>()
+    const take = (line: LogLine, isSorted: boolean) => {
+      if (!isSorted) return unsorted.add(line)
+      sorted.resolve(undefined)
+      return items.push(line)
+    }
+    const firstMs = firstResponseMs[hosts.has(node.id) && !request.follow ? 'listed' : 'other']
+    const response = queryNode(sources, node, scope, withExtraLine(request), { firstMs, take, signal: stopped })
+    return { items, response: response.finally(() => items.end()), begun: Promise.race([sorted.promise, response]) }
+  })
+  try {
+    await Promise.all(queries.map(({ begun }) => begun))
+    const { lines, isCut } = unsorted.result()
+    let count = 0
+    for await (const line of mergeSorted([...queries, { items: Readable.from(lines) }], ({ at }: LogLine) => at.getTime())) {
+      if (++count % linesPerTick === 0) await setImmediate()
+      if (signal.aborted) break
+      yield line
+    }
+    const responses = await Promise.all(queries.map(({ response }) => response))
+    const reportsCoverage = request.coverage || request.sinceMs !== undefined || request.streams !== undefined
+    const notices = [...nodeNotices(responses, reportsCoverage ? 'name-nodes' : 'cuts-only')]
+    if (reportsCoverage) notices.push(...deletedNotice(responses, Math.max(request.sinceMs ?? 1, scope.createdAtMs ?? 1)))
+    if (isCut || responses.some(({ cut }) => cut === 'full')) notices.push(cutLine(request))
+    return { lines: [] as LogLine[], notices, responses }
+  } finally {
+    over.abort()
+    for (const { items } of queries) items.end()
+  }
+}
+
 /** Returns the nodes' existing lines, sorted by time, and the notices about what is missing. */
 export async function gatherLogs(sources: Sources, scope: LogScope, request: LogRequest, signal: AbortSignal) {
   const searches = isSearch(request)
   const hosts = new Set(sources.listed.map(({ node }) => node))
   // In a plain read, the nodes apply `tail` to each listed task. All other tasks count as one.
   const listed = new Set(searches ? [] : sources.listed.map(({ id, node }) => `${id} ${node}`))
-  const together = searches ? searchResultBuffer<LogLine>(request) : new BoundedLines<LogLine>(readLimit, request.tail)
-  const apart = new BoundedLines<LogLine>(readLimit)
+  const together = searches ? searchResultBuffer<LogLine>(request) : new BoundedLines<LogLine>(tailLimit, request.tail)
+  const apart = new BoundedLines<LogLine>(tailLimit)
   const responses = await Promise.all(
     Array.from(sources.nodes, (node) => {
       const timeoutKind = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
@@ -190,26 +240,47 @@ async function queryNode(
   node: NodeLogResponse['node'],
   { service, kept, createdAtMs }: LogScope,
   request: LogRequest,
-  { firstMs, take, signal }: { readonly firstMs: number; readonly take: (line: LogLine) => void; readonly signal: AbortSignal },
+  {
+    firstMs,
+    take,
+    signal,
+  }: { readonly firstMs: number; take(line: LogLine, isSorted: boolean): void | Promise<void>; readonly signal: AbortSignal },
 ): Promise<NodeLogResponse> {
   if (node.state === 'down') return { node, failure: 'the node is down' }
   const stop = new AbortController()
   const abort = (): void => stop.abort()
   let [beganMs, cut]: [number | undefined, NodeLine['mark']] = [undefined, undefined]
-  let deletedMs = 0
+  let [deletedMs, isSorted, taken, isPaused] = [0, false, 0, false]
   let cancel = clock.after(firstMs, abort)
   const totalMs = fullResponseMs[isSearch(request) ? 'search' : 'plain']
+  // A stream lasts as long as its reader takes, so only the node's own silence ends it.
+  const watch = (before: number): (() => void) =>
+    clock.after(totalMs, () => {
+      if (isSorted && (isPaused || taken !== before)) cancel = watch(taken)
+      else abort()
+    })
   const read = async (): Promise<void> => {
     // Lines with a `mark` are control messages. The first `begin` has the node's time. A second one says up to when lines may
     // have been deleted, for disk space (`deletedMs`) or for their age (`agedMs`).
-    for await (const { mark, task = '', ...line } of agentLogs(node.id, service, { ...request, kept }, stop.signal)) {
+    for await (const { mark, task = '', isSorted: isFirstSorted, ...line } of agentLogs(
+      node.id,
+      service,
+      { ...request, kept },
+      stop.signal,
+    )) {
       if (stop.signal.aborted) return
-      if (mark === undefined && parseTaskId(task)?.service === service) take({ ...line, task, node: node.name })
-      else if (mark !== 'begin') cut ??= mark
+      if (mark === undefined && parseTaskId(task)?.service === service) {
+        isPaused = true
+        const room = take({ ...line, task, node: node.name }, isSorted)
+        if (room !== undefined) await room
+        isPaused = false
+        taken++
+      } else if (mark !== 'begin') cut ??= mark
       else if (beganMs === undefined) {
         beganMs = line.at.getTime()
         cancel()
-        cancel = clock.after(totalMs, abort)
+        isSorted = isFirstSorted === true
+        cancel = watch(0)
       } else deletedMs = Math.max(line.deletedMs ?? 0, (createdAtMs ?? request.sinceMs) === undefined ? 0 : (line.agedMs ?? 0))
     }
   }

@@ -80,3 +80,32 @@ t.test('a plain read names the tasks whose lines are missing, and all gone tasks
 t.test('a followed search continues from the time of each node’s response', async (t) => {
   t.same(await read({ grep: 'e', tail: 1, follow: true }), ['gone later', ...unanswered, 'task on good since 100'])
 })
+
+t.test('a read without a tail merges the nodes by time, and reads only a little ahead of its reader', async (t) => {
+  const nodes = ['even', 'odd', 'old'].map((id) => ({ id, name: id, state: 'ready' }))
+  let [sent, open] = [0, 0]
+  const deps = {
+    store: { view: () => ({ nodes: () => nodes }) },
+    clock: { wallMs: () => 50, after: () => () => {} },
+    async *agentLogs(node: string): AsyncGenerator<NodeLine> {
+      // A node of 0.10.0 sends one task after the other.
+      if (node === 'old') return yield* [begin, line(3, 3, 'old 3'), line(4, 1, 'old 1')]
+      yield { ...begin, isSorted: true }
+      try {
+        open++
+        for (let atMs = Number(node === 'odd'); ; atMs += 2, sent++) yield line(1, atMs, `${atMs}`)
+      } finally {
+        open--
+      }
+    },
+  } as unknown as LogDeps
+  const found: string[] = []
+  for await (const { text } of retainedLogs(deps, { service, kept: {}, tasks: () => [] }, { follow: false }, undefined)) {
+    await setImmediate()
+    if (found.push(text) === 7) break
+  }
+  t.same(found, ['0', '1', 'old 1', '2', '3', 'old 3', '4'])
+  t.ok(sent < 2_000, `${sent} lines of two endless logs were read`)
+  await setImmediate()
+  t.equal(open, 0)
+})
