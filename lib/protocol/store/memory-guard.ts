@@ -26,6 +26,8 @@ export interface VoterMemory {
 
 /** The length to which a job's error is cut in a full cluster. */
 const errorCharsMax = 60
+/** Beyond this part of the limit, no error is stored. */
+const errorsRatioMax = 1.1
 
 /** Locks may take this part of the data's limit on top of it. Their holders, often the same process, need three times as much. */
 const claimsShare = 0.25
@@ -77,7 +79,7 @@ export class MemoryGuard {
 
   /**
    * Jobs must be able to end in a full cluster, but their errors can take many times their own size. So a job then keeps only the
-   * beginning of its last error, and none once the reserve is used up.
+   * beginning of its last error, and none once those have used up their reserve.
    */
   withShortErrors(view: StoreView, ops: readonly Op[]): readonly Op[] {
     const [op] = ops
@@ -86,7 +88,7 @@ export class MemoryGuard {
     const data = footprintOf(view)
     const ratio = Math.max(0, ...this.voters().map(({ memory }) => memoryUse(data, memory).ratio))
     if (ratio <= 1) return ops
-    const limit = supports(view.cluster, 'shortJobErrors') && { errorsMax: ratio > reserveRatio ? 0 : 1 }
+    const limit = supports(view.cluster, 'shortJobErrors') && { errorsMax: ratio > errorsRatioMax ? 0 : 1 }
     const ends = op.ends.map(({ stack: _, ...end }) =>
       end.error === undefined ? end : { ...end, error: end.error.slice(0, errorCharsMax).toWellFormed(), ...limit },
     )

@@ -10,7 +10,8 @@ import { bytesOf } from './job-index.js'
 const retentionMs = 60_000
 /** The size limit of each of the two generations. When the young one is full or too old, it replaces the old one. */
 const bytesMax = 16 * 1024 * 1024
-const bytesPerRecord = 200
+/** What a record takes in the heap, besides its text. */
+const bytesPerRecord = 500
 
 interface Dropped {
   /** The job's record, with its `data` cleared. */

@@ -2,6 +2,7 @@
  * Builds the store's immutable records of queue jobs. Equal parts are shared between records, which halves the memory of a long
  * queue. Pure.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { JobAttempts, JobHold, JobPolicy, JobRecord, QueueJobState } from '../../../../model/apps/queue.js'
 
 /**
@@ -43,6 +44,16 @@ export function withoutLostTurn(tries: JobAttempts): JobAttempts {
 /** Removes the reservation, which keeps a job from other workers while its lost worker may still report a result. */
 export function withoutReservation({ reservation: _, ...rest }: JobAttempts): JobAttempts {
   return rest
+}
+
+let lastFailed = noAttempts
+
+/** Counts a failure. Jobs without stored errors, which a full cluster has in bulk, share the result with the previous one. */
+export function withFailure(tries: JobAttempts): JobAttempts {
+  const failed = { ...tries, failures: tries.failures + 1 }
+  if (tries.errors.length > 0) return failed
+  if (!isDeepStrictEqual(failed, lastFailed)) lastFailed = Object.freeze(failed)
+  return lastFailed
 }
 
 /** A policy is `[attemptsMax, backoffMs, backoffMaxMs, timeoutMs]`. */

@@ -15,7 +15,7 @@ import {
 } from '../../../../model/apps/queue.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
-import { withJobState, withoutLostTurn } from './job.js'
+import { withFailure, withJobState, withoutLostTurn } from './job.js'
 import { nextToDrop } from './queries.js'
 
 const errorsRetained = 10
@@ -133,7 +133,7 @@ export function failAttempt(
   next: 'retry' | 'final',
   counts: QueueTotalsDelta,
 ): void {
-  const failed = { ...tries, failures: tries.failures + 1 }
+  const failed = withFailure(tries)
   counts.failed = (counts.failed ?? 0) + 1
   const waitMs = backoffOf(job, failed.failures)
   // `policy[0]` is `attemptsMax`.
