@@ -15,7 +15,7 @@ import { keepingStackGuards } from '../../model/traffic/stack-guards.js'
 import type { RollbackTarget } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack, unwritten } from '../../protocol/store/resources/release/capture.js'
-import { markedReleases } from '../../protocol/store/resources/release/marks.js'
+import { isFinishedWork, markedReleases } from '../../protocol/store/resources/release/marks.js'
 import { specsOf } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import { actsAsServer } from '../../protocol/store/resources/service/finished-work.js'
@@ -69,13 +69,15 @@ export function finishedWorkOps(view: StoreView, namespace: string, id: string, 
   return [runsToCompletion(spec) ? { op: 'service.reverted', id, isSkipped: true } : { op: 'release.restored', id }]
 }
 
-function skipsWork(view: StoreView, target: Release, { name, mode }: ServiceSpec): boolean {
+function skipsWork(view: StoreView, target: Release, spec: ServiceSpec): boolean {
+  const { name, mode } = spec
   const entry = target.services.find((each) => each.name === name)
   const service = view.serviceByName(name, target.namespace)
   if (service && actsAsServer(view, service)) return false
   // The release that brings the first reversible migration may be the first to set the option.
   const skips = service?.spec.mode?.skipOnRollback ?? mode?.skipOnRollback ?? true
-  return skips && entry !== undefined && marksOf(target, entry).finished === true
+  // With today's secrets, the spec may be that of another release.
+  return skips && entry !== undefined && (marksOf(target, entry).finished === true || isFinishedWork(view, target, spec))
 }
 
 function targetOf(view: StoreView, stack: string, releases: readonly Release[], to: number | undefined, nowMs: number): Release {

@@ -33,6 +33,8 @@ export const knownBugs: Readonly<Record<string, string>> = {
   'a scale does not repeat a finished pre-deploy command': 'pre-deploy,deploy crash,scale to zero,scale up',
   'a scheduled job whose migration has failed does not run during a rollback':
     'cron,deploy,deploy rule,deploy detached,deploy crash,scale to zero,rollback as planned,delete data,stale rollback after deploy,rotate password,rollback',
+  "a rollback skips a seed that has finished with today's password":
+    'pre-deploy,seed job,deploy,delete data,rotate password,deploy,deploy without seed,rollback 2 back',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

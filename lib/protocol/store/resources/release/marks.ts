@@ -122,6 +122,11 @@ export function hasVersion({ id, spec, rollout }: Service, released: ServiceSpec
   return !hasFailed && haveSameTemplate(released, spec)
 }
 
+/** True if any release has finished the same work as this spec has. */
+export function isFinishedWork(view: StoreView, of: StackIdentity, spec: ServiceSpec): boolean {
+  return siblingsOf(view, of, spec).some(({ finished }) => finished)
+}
+
 /** Marks what this change of a service shows. */
 function markChange(draft: StoreDraft, of: StackIdentity, was: Service | undefined, changed: Service): void {
   const { tables, atMs } = draft
@@ -136,7 +141,7 @@ function markChange(draft: StoreDraft, of: StackIdentity, was: Service | undefin
       set((each) => haveSameTemplate(each, spec), { undone: false })
     }
     const restored = rollout?.rollback && (tables.spec(id, rollout.rollback.to)?.source ?? spec)
-    if (restored && siblingsOf(tables, of, restored).some(({ finished }) => finished) && !actsAsServer(tables, now)) {
+    if (restored && isFinishedWork(tables, of, restored) && !actsAsServer(tables, now)) {
       now = asFinished(now)
       draft.write({ kind: 'service', key: id, record: now })
     }
