@@ -70,6 +70,21 @@ t.test('a stream that nobody reads holds one window and delays no other stream',
   t.equal(seen.served[0]?.readableLength, initialWindowBytes)
 })
 
+t.test('a short answer arrives before its reset, although it waits behind bulk data', async (t) => {
+  const { near, seen } = pair()
+  const bulk = await Promise.all(Array.from({ length: 20 }, () => open(near, 'deaf')))
+  const refusing = await open(near, 'deaf')
+  const client = seen.served.at(-1) as Duplex
+  let answer = ''
+  client.on('data', (chunk) => (answer += chunk))
+  await setImmediate()
+  for (const stream of bulk) stream.write(Buffer.alloc(initialWindowBytes))
+  for (const part of ['413', ' too', ' large']) refusing.write(part)
+  refusing.destroy()
+  await t.rejects(once(client, 'close'), { message: 'connection reset' })
+  t.equal(answer, '413 too large')
+})
+
 t.test('a refused stream and a lost tunnel raise errors instead of ending normally', async (t) => {
   const { near, left } = pair()
   await t.rejects(open(near, 'other'), { message: 'no such task' })

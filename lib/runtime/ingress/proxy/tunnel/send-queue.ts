@@ -34,7 +34,7 @@ const queueMs = 30
 const baseBytes = 64 * 1024
 const limitBytes = { first: 1024 * 1024, most: 64 * 1024 * 1024 }
 /** A stream that sends no more than this per round trip is a small exchange. */
-const smallBytes = 32 * 1024
+export const smallBytes = 32 * 1024
 /** While pongs are very late, the round trip is measured this often. That leaves the link idle for one round trip. */
 const remeasureMs = 2_000
 
@@ -68,9 +68,12 @@ export class SendQueue {
     else (sender.burstBytes <= smallBytes ? this.#small : this.#bulk).set(sender, piece)
   }
 
-  remove(sender: Sender): void {
+  /** Returns the piece with which the sender waited. */
+  remove(sender: Sender): Piece | undefined {
+    const piece = this.#small.get(sender) ?? this.#bulk.get(sender)
     this.#small.delete(sender)
     this.#bulk.delete(sender)
+    return piece
   }
 
   /** Gives turns while there is room. @param isLast Sends all that waits, because the tunnel is about to end. */

@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream'
 import type { Protocol } from '../../../../model/traffic/port.js'
 import { frameTypes, headerBytes, payloadBytesMax } from './frames.js'
-import type { Sender, SendQueue } from './send-queue.js'
+import { type Piece, type Sender, type SendQueue, smallBytes } from './send-queue.js'
 import { initialWindowBytes, type ReceiveWindow } from './window.js'
 
 type Done = (error?: Error | null) => void
@@ -12,6 +12,8 @@ type Done = (error?: Error | null) => void
  * accepted the connection.
  */
 export class TunnelStream extends Duplex {
+  /** Node's list of the chunks that `_write` has not got yet. */
+  declare readonly writableBuffer: readonly { readonly chunk: Buffer }[]
   readonly #send: (type: number, payload?: Buffer) => void
   readonly #window: ReceiveWindow
   readonly #queue: SendQueue
@@ -93,10 +95,20 @@ export class TunnelStream extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
-    this.#queue.remove(this.#sender)
+    const waiting = this.#queue.remove(this.#sender)
     const isComplete = this.readableEnded && this.writableFinished
-    if (!isComplete && !this.#isReset)
+    if (!isComplete && !this.#isReset) {
+      if (waiting !== undefined) this.#sendLastAnswer(waiting)
       this.#send(frameTypes.reset, Buffer.from(error?.message.slice(0, 500) ?? 'connection reset'))
+    }
     done(error)
+  }
+
+  /** A server that refuses a request answers and closes, which resets its socket. The reset must not overtake that answer. */
+  #sendLastAnswer(waiting: Piece): void {
+    if (this.writableObjectMode || this.writableLength > smallBytes) return
+    waiting.send()
+    const rest = Buffer.concat(this.writableBuffer.map(({ chunk }) => chunk))
+    if (rest.length > 0 && this.#creditBytes > 0) this.#send(frameTypes.data, rest)
   }
 }
