@@ -51,14 +51,15 @@ export function holdRestoredWork(draft: StoreDraft, binding: string): void {
   }
 }
 
-/** The data of skipped work has come back once all services that keep it run. A later loss has nothing to do with the restore. */
+/** The data of skipped work has come back once running tasks use all its volumes. A later loss has nothing to do with the restore. */
 export function confirmRestoredWork(draft: StoreDraft, started: Service): void {
   const { tables } = draft
   if (tables.cluster?.restoredFrom === undefined || !hasVolume(started)) return
   const services = [...tables.servicesIn(namespaceOf(started))]
+  const inUse = new Set(services.filter(({ id }) => tables.runningOfService(id).size > 0).flatMap(volumesOf))
   for (const work of services.filter(isRestored)) {
-    const keepers = keepersOf(tables, services, work).filter((each) => hasVolume(each) && each.spec.mode?.job === undefined)
-    if (keepers.length === 0 || keepers.some(({ id }) => tables.runningOfService(id).size === 0)) continue
+    const volumes = keepersOf(tables, services, work).flatMap(volumesOf)
+    if (volumes.length === 0 || !volumes.every((each) => inUse.has(each))) continue
     const { restoredVersion: _, ...record } = work
     draft.write({ kind: 'service', key: work.id, record })
   }
@@ -74,6 +75,10 @@ function keepersOf(view: StoreView, services: readonly Service[], work: Service)
   return needed.some(hasVolume) || stack === undefined
     ? needed
     : services.filter(({ spec }) => spec.labels?.[stackLabel] === stack)
+}
+
+function volumesOf({ spec }: Service): readonly string[] {
+  return spec.task.mounts?.flatMap((mount) => (mount.type === 'volume' ? (mount.source ?? []) : [])) ?? []
 }
 
 function hasVolume({ spec }: Service): boolean {
