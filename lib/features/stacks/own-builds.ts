@@ -75,7 +75,7 @@ export function presentSpecsOf(view: StoreView, of: StackIdentity): ReadonlyMap<
 
 /** The newest build of each tag. It is good if it has worked in every service that got it. */
 function buildsOf(view: StoreView, of: StackIdentity, nowMs: number) {
-  const releases = view.releasesOf(of)
+  const releases = view.releasesOf(of).map(({ number, run, restoredBuilds }) => ({ number, run: run ?? restoredBuilds }))
   const submitted = releases.findLast(({ run }) => run !== undefined)
   const next = (submitted?.number ?? 0) + 1
   // `rejectedImages` is the list that skein 0.10.0 and earlier passed on for failed releases.

@@ -110,6 +110,8 @@ export interface Release extends InNamespace {
   readonly staged?: readonly StoredSpecRef[]
   /** The work that the client has submitted to the leader. Absent until then, and in records from before release 0.7.0. */
   readonly run?: ReleaseRun
+  /** What a restore keeps of `run`, because the tags still point to these images. */
+  readonly restoredBuilds?: Pick<ReleaseRun, 'builtImages' | 'rejectedImages' | 'earlierBuilds'>
   /** Identifies the call of a rollback, so that its retry finds this release. */
   readonly request?: string
   /** The services of a partial deploy. The outcome covers only them. */

@@ -35,6 +35,7 @@ export const knownBugs: Readonly<Record<string, string>> = {
     'cron,deploy,deploy rule,deploy detached,deploy crash,scale to zero,rollback as planned,delete data,stale rollback after deploy,rotate password,rollback',
   "a rollback skips a seed that has finished with today's password":
     'pre-deploy,seed job,deploy,delete data,rotate password,deploy,deploy without seed,rollback 2 back',
+  'a restore remembers which build has failed': 'pre-deploy,built,deploy,deploy crash,rollback,restore,deploy without build',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

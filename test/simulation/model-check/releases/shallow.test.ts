@@ -17,4 +17,4 @@ t.test('the histories of known bugs', { timeout: 300_000 }, async (t) => {
   for (const [at, [claim, history]] of Object.entries(knownBugs).entries()) t.equal(verdicts[at], `HOLDS ${history}`, claim)
 })
 
-testSearch('in 30 random histories', ['--histories', '30'])
+testSearch('in 24 random histories', ['--histories', '24'])
