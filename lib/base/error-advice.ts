@@ -44,7 +44,7 @@ export const reasonsByCode: { readonly [Code in CodeWithReason]: Reasons<Code> }
     stranded: ['no', 'A drain or a change of labels would stop a task that no other node can run. `force` allows that.'],
     'data-left': [
       'no',
-      'A drain, a move or a change of labels would start a task on another node without its files. `force` allows that.',
+      'A drain, a move, or a change of labels or constraints would start a task on another node without its files. The message says how to allow that.',
     ],
     'no-capacity': ['no', 'A `start-first` update would stop the service, because no node has capacity for a second task.'],
     'variable-unset': ['no', 'The variable `name` is not set, which would empty a value that a running service has.'],

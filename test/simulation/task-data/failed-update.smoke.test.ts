@@ -26,9 +26,9 @@ t.test('in Compose mode, an automatic rollback returns to the anonymous volume',
 t.test("an image without any VOLUME does not start on a node that lacks the replica's database", async (t) => {
   // The setup for `scale-down` has two replicas, and only replica 2 gets the database files.
   await runScenario({ kind: 'database', operation: 'scale-down', variant: 'plain' }, async ({ site, cluster, host }) => {
+    await cluster.nodes.pause(host.name)
     await cluster.services.update('db', (spec) => ({
       ...spec,
-      placement: { constraints: [`node.hostname!=${host.name}`] },
       update: { parallelism: 2 },
       task: { ...spec.task, image: 'registry.test/app:v1' },
     }))

@@ -13,6 +13,7 @@ import { scaledMode } from '../../../model/spec/resolve-mode.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { withoutWanted } from '../../../model/stacks/step-specs.js'
+import { rejectDataLeftByConstraints } from '../../../model/tasks/constrained-data.js'
 import { admitInterruptions, asksForStartFirst } from '../../../model/tasks/interruptions.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
@@ -122,6 +123,11 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
         await admitInterruptions([{ current: present(record.id, context), spec }], (specs) =>
           planSpecs(deps, specs, context, { missing: 'assume' }),
         )
+      if (!isChecked)
+        await rejectDataLeftByConstraints([{ current: record, spec }], {
+          nodes: async () => [...view().nodes()],
+          fates: (_, node) => deps.features().offers.dataFates([record], node.id),
+        })
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
       const bypassed = context.deploy === undefined ? migrationsBypassedBy(view(), record, spec) : []
       await submit(

@@ -16,6 +16,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { admitSharedVolumes, rejectPartialDuring, rejectTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { rejectDataLeftByConstraints } from '../../../model/tasks/constrained-data.js'
 import { isPeriodic } from '../../../model/tasks/short-runs.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { isSetAside } from '../../../model/traffic/handover.js'
@@ -170,6 +171,11 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const blanks = originOf(files)?.blanks ?? []
   rejectEmptiedValues(blanks, services.update)
   await rejectEmptiedConfigs(flow, blanks, configs)
+  // The specs of a rollback cannot be edited. In Compose mode, a stack stays on its node.
+  await rejectDataLeftByConstraints(o.isRollback || applied.mode === 'compose' ? [] : services.update, {
+    nodes: async () => (await flow.cluster.nodes.list(flow.call)).items,
+    fates: (service, node) => flow.cluster.volumes.plan('drain', { ...flow.call, services: [service], node: node.id }),
+  })
   const ofLimits = admitLimits([...services.create, ...services.update.map(({ spec }) => spec)], applied.hosts, o)
   const stopped = planStopped(services, current, o)
   rejectLostRoutes(stack.notHonoured, services)
