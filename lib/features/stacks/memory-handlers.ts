@@ -6,14 +6,17 @@
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { callerName } from '../../control/manager/api/writer.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
+import { scopedData } from '../../model/data/volume.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { haveSameTemplate } from '../../model/spec/spec-settings.js'
 import { isWritten } from '../../model/stacks/release.js'
+import { type RestingVolume, volumesDefinedBy } from '../../model/stacks/release-conflicts.js'
 import type { RejectedImage } from '../../model/stacks/release-run.js'
 import { imageText, pinOf } from '../../model/stacks/retained-service.js'
-import { inNamespace } from '../../model/tenants/namespace.js'
+import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
+import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import { declaredRoutesOf, specsOf, unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
@@ -87,6 +90,7 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
   const { rejected = [], undone = [], lastGood } = judgeBuilds(view, of, nowMs)
   return {
     removed,
+    resting: restingVolumes(view, of),
     ...(lastGood && { rejected: rejected.filter(isUnwanted), undone: undone.filter(isUnwanted), lastGood }),
     newest: releases.at(-1)?.number ?? 0,
     images: [...prepared, ...used],
@@ -95,6 +99,18 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
     ...(isAbandoned(view, of, nowMs) && { isAbandoned: true }),
     declaredRoutes: declaredRoutesOf(view, of),
   }
+}
+
+function restingVolumes(view: StoreView, of: StackIdentity): readonly RestingVolume[] {
+  const hasData = (volume: string) => view.volume(scopedData(scopedIn(view, namespaceOf(of)), volume))?.hasData === true
+  const found = [...view.retainedServices()].flatMap(({ stack, namespace, removed }) =>
+    removed === undefined || stack === of.stack || namespace !== of.namespace
+      ? []
+      : volumesDefinedBy(stack, removed).flatMap((volume) =>
+          volume.startsWith(`${of.stack}_`) && hasData(volume) ? { volume, stack } : [],
+        ),
+  )
+  return [...new Map(found.map((each) => [each.volume, each])).values()]
 }
 
 /** True if the newest release has not succeeded, and no retry of the present services could change that. */

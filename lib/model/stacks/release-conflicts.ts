@@ -56,32 +56,53 @@ function mayConflict({ routes, published, bound }: ServiceClaims, { spec, ports 
   return [...published, ...bound].some(({ port }) => ports.some((each) => each.published === port || each.target === port))
 }
 
+/** A volume with data that a service of a stack that is down defines. */
+export interface RestingVolume {
+  readonly volume: string
+  readonly stack: string
+}
+
+export interface SharingFacts {
+  readonly mayShare: boolean
+  /** The specs of the stack's own services that are down. */
+  readonly removed?: readonly ServiceSpec[]
+  /** The volumes of other stacks that are down, and that this stack's files do not ask for by `name`. */
+  readonly resting?: readonly RestingVolume[]
+}
+
+/** The volumes that a stack defines carry its label. An `external` volume has none. */
+export function volumesDefinedBy(stack: string, { task }: ServiceSpec): readonly string[] {
+  return (
+    task.mounts?.flatMap((mount) => (mount.type === 'volume' && mount.labels?.[stackLabel] === stack && mount.source) || []) ?? []
+  )
+}
+
 /**
- * Checks the volumes that the stack defines, and that another stack defines too. An `external` volume has no stack label. Returns
- * a warning for each that the stack only reads, already writes, or may share.
+ * Checks the volumes that the stack defines, and that another stack defines too. Returns a warning for each that the stack only
+ * reads, has written before, or may share.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the stack would begin to write to one
  */
 export function admitSharedVolumes(
   stack: string,
   specs: readonly ServiceSpec[],
   existing: readonly Existing[],
-  { mayShare }: { readonly mayShare: boolean },
+  { mayShare, removed = [], resting = [] }: SharingFacts,
 ): readonly string[] {
-  const definedBy = (owner: string | undefined, { task }: ServiceSpec) =>
-    task.mounts?.flatMap((mount) => (mount.type === 'volume' && mount.labels?.[stackLabel] === owner ? mount : [])) ?? []
   const writes = (spec: ServiceSpec, volume: string): boolean =>
     spec.task.mounts?.some((mount) => mount.type === 'volume' && mount.source === volume && !mount.readOnly) === true
-  const own = new Set(specs.flatMap((spec) => definedBy(stack, spec).flatMap(({ source }) => source ?? [])))
+  const earlier = [...existing.flatMap(({ spec }) => (spec.labels?.[stackLabel] === stack ? spec : [])), ...removed]
+  const own = new Set(specs.flatMap((spec) => volumesDefinedBy(stack, spec)))
   return [...own].flatMap((volume) => {
     const users = existing.flatMap(({ spec }) => {
       const other = spec.labels?.[stackLabel] ?? stack
-      const isUser = other !== stack && !isOneOff(spec) && definedBy(other, spec).some(({ source }) => source === volume)
+      const isUser = other !== stack && !isOneOff(spec) && volumesDefinedBy(other, spec).includes(volume)
       return isUser ? `${spec.name} of stack ${other}` : []
     })
+    const isWriter = earlier.some((spec) => writes(spec, volume))
+    for (const each of isWriter ? [] : resting) if (each.volume === volume) users.push(`stack ${each.stack}, which is down`)
     if (users.length === 0 || dependsOnService(volume)) return []
     const hint = 'give it a `name` that no other stack uses, or declare it `external` to share it on purpose'
     const message = `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${hint}`
-    const isWriter = existing.some(({ spec }) => spec.labels?.[stackLabel] === stack && writes(spec, volume))
     if (mayShare || isWriter || !specs.some((spec) => writes(spec, volume))) return message
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${message}; nothing was changed`, { what: 'volume', reason: 'in-use' })
   })

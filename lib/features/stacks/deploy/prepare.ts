@@ -188,8 +188,16 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   }
   const ofRenames = admitRenamedMembers(planner.intent, current, routed)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)
+  // Files that name the volume of a stack that is down continue that stack under a new name. A default name is a coincidence.
+  const resting = (memory.resting ?? []).filter(
+    ({ volume }) =>
+      originOf(files)
+        ?.volumes()
+        .get(volume.slice(stack.name.length + 1))?.source === volume,
+  )
+  const mayShare = o.shareVolumes === true || o.isRollback === true
   const sharedVolumes = [
-    ...admitSharedVolumes(stack.name, stack.services, current, { mayShare: o.shareVolumes === true || o.isRollback === true }),
+    ...admitSharedVolumes(stack.name, stack.services, current, { mayShare, removed: memory.removed, resting }),
     ...(await admitSecondWriters(flow, secondWriters(services.create, orphans), o)),
   ]
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []

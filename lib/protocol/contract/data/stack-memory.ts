@@ -7,6 +7,7 @@
 import * as v from 'valibot'
 import { levelFor } from '../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { RestingVolume } from '../../../model/stacks/release-conflicts.js'
 import type { RejectedImage } from '../../../model/stacks/release-run.js'
 import { type ImagePin, retainedServicesMax } from '../../../model/stacks/retained-service.js'
 import type { Route } from '../../../model/traffic/http-route.js'
@@ -37,6 +38,8 @@ export interface StackMemory {
   readonly undone?: readonly UndoneBuild[]
   /** For each service with anonymous volumes, the template by which its tasks find them. */
   readonly templates: readonly { readonly service: string; readonly template: string }[]
+  /** The volumes of other stacks that are down, whose names could be default names in this stack. */
+  readonly resting?: readonly RestingVolume[]
   /** The number of the newest release, or 0. A leader of skein 0.10.0 omits it. */
   readonly newest?: number
   /** The number of a release that the leader has yet to finish. */

@@ -92,6 +92,7 @@ t.test('a second stack may write to a volume only if it is external, allowed or 
   t.throws(() => admit(preview), { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'in-use' }, message })
   t.match(admit(preview, existing, true), [message])
   t.match(admit(preview, [...existing, { spec: preview }]), [message])
+  t.match(admitSharedVolumes('preview', [preview], existing, { mayShare: false, removed: [preview] }), [message], 'it was down')
   const mounts = (preview.task.mounts ?? []).map((mount) => ({ ...mount, readOnly: true }))
   t.match(admit({ ...preview, task: { ...preview.task, mounts } }), [message])
   t.strictSame(admit({ ...preview, ...data }), [])
