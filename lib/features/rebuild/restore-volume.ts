@@ -7,6 +7,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
+import { slotVolumeOf, withoutEngineName } from '../../model/data/slot-volume.js'
 import { matchesSourceName, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { listenerOf } from '../../model/options.js'
@@ -65,7 +66,7 @@ export async function restoreVolume(
     await restoreAwaited(deps, run, each, { ...o, ...listenerOf(o), signal })
   const archive = archiveOf(run, holder, signal, warn)
   // Symlinks that point outside the volume are allowed, because the tasks created them.
-  return await cluster.volumes.import(importedAs(volume), archive, { ...o, ...listenerOf(o), signal, outsideLinks: true })
+  return await cluster.volumes.import(destinationOf(volume), archive, { ...o, ...listenerOf(o), signal, outsideLinks: true })
 }
 
 /** Restores project files that the volume's stack is waiting for. A failure never prevents the restore of the volume. */
@@ -126,6 +127,15 @@ export function findVolume(
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
 }
 
+/**
+ * The data of an image's VOLUME goes into the volume that its replica has now, which need not be the one that was saved. A global
+ * service has one on each node, and only the full name tells them apart.
+ */
+export function destinationOf(volume: ManifestVolume): string {
+  const name = importedAs(volume)
+  return slotVolumeOf(name)?.slot === 0 ? name : withoutEngineName(name)
+}
+
 function isNamed(volume: ManifestVolume, name: string): boolean {
-  return importedAs(volume) === name || matchesSourceName(volume.binding, name)
+  return [importedAs(volume), destinationOf(volume)].includes(name) || matchesSourceName(volume.binding, name)
 }

@@ -3,7 +3,7 @@
  * `skipped` volumes were excluded on purpose, and `missing` ones could not be read.
  */
 import t from 'tap'
-import { findVolume } from '../../../../lib/features/rebuild/restore-volume.js'
+import { destinationOf, findVolume } from '../../../../lib/features/rebuild/restore-volume.js'
 
 t.test('a restore says why the backup lacks a volume', async (t) => {
   const manifest = {
@@ -28,4 +28,11 @@ t.test('a directory that several replicas share needs no slot, unless each has i
   }
   t.strictSame(find(web), [web, web])
   t.throws(() => find(), /for several slots/)
+})
+
+t.test("an image's VOLUME is restored by the name that the backup lists, into its replica's present volume", async (t) => {
+  const name = '/skein-image/data@db.1'
+  const volumes = [{ binding: '/skein-image/data//skein-task-1234@db.1', name }] as never
+  const [volume] = findVolume({ run: 'r', volumes, missing: [] }, 'default', name)
+  t.equal(destinationOf(volume), name)
 })
