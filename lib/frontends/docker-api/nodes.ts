@@ -14,6 +14,15 @@ import { trustOf } from './trust.js'
 const nodeSpec = struct({ Name: string, Labels: mapOf(string), Role: string, Availability: string })
 const availabilityCalls = { active: 'activate', pause: 'pause', drain: 'drain' } as const
 
+/** The refusal of an eviction names flags that `docker node update` lacks. */
+function adviseOn(command: string): (error: unknown) => never {
+  return (error) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || !['stranded', 'data-left'].includes(error.detail.reason ?? ''))
+      throw error
+    throw rpcError('FailedPrecondition', `${error.message}; Docker has no such flag, so use skein node ${command}`)
+  }
+}
+
 export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   const { cluster, reads } = deps
   const readTlsInfo = trustOf(deps)
@@ -63,8 +72,9 @@ export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
       if (node.version !== version) throw outOfSequence()
       // The changes that the cluster most often refuses come first, so that a rejection leaves the labels alone.
       if (role !== (node.becoming ?? node.role)) await cluster.nodes[role === 'manager' ? 'promote' : 'demote'](id, call)
-      if (availability !== node.availability) await cluster.nodes[availabilityCalls[availability]](id, call)
-      await cluster.nodes.label(id, labelChange(node.labels, Labels), call)
+      if (availability !== node.availability)
+        await cluster.nodes[availabilityCalls[availability]](id, call).catch(adviseOn(`drain ${node.name}`))
+      await cluster.nodes.label(id, labelChange(node.labels, Labels), call).catch(adviseOn(`label ${node.name}`))
     })
     return empty()
   }

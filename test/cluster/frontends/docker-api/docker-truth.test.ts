@@ -112,7 +112,7 @@ t.test('an unchanged deploy clears the last completed update only while tasks ar
   t.equal(await state(), 'completed')
   const { Spec, Version } = await read('/nodes/m1')
   const refusal = await api.request(`POST /nodes/m1/update?version=${Version.Index}`, { ...Spec, Availability: 'drain' })
-  t.match(refusal, { body: { message: /the drain of m1 is refused: no other node can run a task of web/ } })
+  t.match(refusal, { body: { message: /the drain of m1 is refused: no other node can run a task of web.*skein node drain m1$/ } })
   await peer.nodes.drain('m1', { force: true })
   await eventually('no task runs', async () => (await peer.services.get('web')).running === 0)
   await deploy()
