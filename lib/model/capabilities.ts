@@ -109,6 +109,8 @@ export const capabilities = {
   unreleasedBuilds: 11,
   /** Fewer errors stored with a job while the managers are short of memory. */
   shortJobErrors: 11,
+  /** Completed jobs are evicted while the managers are short of memory. */
+  memoryEviction: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

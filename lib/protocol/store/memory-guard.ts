@@ -8,6 +8,7 @@ import { supports } from '../../model/capabilities.js'
 import {
   type Footprint,
   type ManagerMemory,
+  type MemoryUse,
   memoryFullError,
   memoryUse,
   memoryUses,
@@ -15,6 +16,7 @@ import {
   reserveRatio,
 } from '../../model/nodes/manager-memory.js'
 import type { Op } from './command.js'
+import { evictableBytes } from './eviction.js'
 import { footprintOf, overheadBytes, total } from './footprint.js'
 import { growthOf } from './growth.js'
 import type { StoreView } from './view.js'
@@ -55,7 +57,7 @@ export class MemoryGuard {
     const grownBytes = { heap: growth.heapBytes, memory: growth.heapBytes + growth.bufferBytes }
     for (const { name, memory } of this.voters())
       for (const use of memoryUses({ heapBytes, bufferBytes }, memory))
-        if (use.ratio > ratioMax && grownBytes[use.of] > 0) return memoryFullError(name, use, memory)
+        if (grownBytes[use.of] > 0 && exceeds(view, use, ratioMax)) return memoryFullError(name, use, memory)
     return undefined
   }
 
@@ -94,4 +96,9 @@ export class MemoryGuard {
     )
     return [{ ...op, ends }]
   }
+}
+
+/** Jobs that are about to be evicted do not count. */
+function exceeds(view: StoreView, { ratio, usedBytes, limitBytes }: MemoryUse, ratioMax: number): boolean {
+  return ratio > ratioMax && usedBytes - evictableBytes(view, limitBytes) > ratioMax * limitBytes
 }

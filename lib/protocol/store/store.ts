@@ -23,6 +23,7 @@ import { AppliedIndexMarker } from './applied-index.js'
 import { type ApplyResult, applyCommand } from './apply.js'
 import { type Op, operationOf } from './command.js'
 import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
+import { nextEviction } from './eviction.js'
 import { footprintOf } from './footprint.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
@@ -98,6 +99,7 @@ export class Store implements AsyncDisposable {
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
   #run: OpenPutRun | undefined
+  #isEvicting = false
   #isRestoring = false
   #reloading: Deferred<undefined> | undefined
   /** Changes that have been applied but not yet sent to watchers. */
@@ -320,6 +322,21 @@ export class Store implements AsyncDisposable {
     }
   }
 
+  /** Proposes one eviction at a time, until none is due. After a failure, the next write tries again. */
+  #evictIfDue(): void {
+    const op = this.#isEvicting ? undefined : nextEviction(this.#tables, this.memory.voters)
+    if (op === undefined) return
+    this.#isEvicting = true
+    void this.#submit([op], { by: 'leader' })
+      .finally(() => {
+        this.#isEvicting = false
+      })
+      .then(
+        () => this.#evictIfDue(),
+        () => undefined,
+      )
+  }
+
   /** Commits an empty command, after which the tables have the outcome of any earlier attempt of this request. */
   async #earlierOutcome(options: SubmitOptions): Promise<CommandOutcome | undefined> {
     await this.#submit([], { ...options, requestId: makeId(this.#random) })
@@ -337,6 +354,7 @@ export class Store implements AsyncDisposable {
     const audit = ops.length === 0 || !supports(level, 'audit') ? undefined : options.audit
     const data = encodeCommand({ requestId, fingerprints, atMs, wallMs, by, ops, who, audit })
     const outcome = await this.#propose(data, { requestId, deadlineMs, signal })
+    this.#evictIfDue()
     if (outcome.ok) return outcome
     throw rejectionOf(outcome)
   }
@@ -348,6 +366,7 @@ export class Store implements AsyncDisposable {
   async submitRun(run: Omit<PutRun, 'atMs'>, deadlineMs: number): Promise<readonly CommandOutcome[]> {
     const [data, ...more] = encodePutRun({ ...run, atMs: this.time.now() })
     const outcome = await this.#propose(data, { requestId: numberedId(run.prefix, run.number), deadlineMs, more })
+    this.#evictIfDue()
     assert(outcome.ofRun?.length === run.keys.length, 'the last entry of a run follows all others')
     return outcome.ofRun
   }

@@ -85,6 +85,24 @@ t.test('a full cluster refuses only writes that add data, and works again after 
   t.same(await titlesOf(peer), [])
 })
 
+t.test('completed jobs and their results give way, oldest first, and cause no refusal', async (t) => {
+  const peer = await start(t, 'm1', new ScriptedHeap(2))
+  const queue = createQueue(peer, 'mail')
+  const worker = queue.work(() => 'r'.repeat(50_000))
+  for (let count = 0; count < 30; count++) await (await queue.add('', { id: `job${count}` })).result()
+  await worker.stop()
+  await pass(2_000)
+  const completed = async () => (await queue.list({ state: 'completed' })).items.map(({ id }) => id).sort()
+  t.same(
+    await completed(),
+    Array.from({ length: 14 }, (_, at) => `job${16 + at}`),
+  )
+  t.same(await titlesOf(peer), [])
+  await queue.add('x'.repeat(850_000))
+  await pass(2_000)
+  t.same(await completed(), ['job28', 'job29'], 'the newest ones stay')
+})
+
 t.test('locks have a limit of their own', async (t) => {
   const { locks } = await start(t, 'm1', new ScriptedHeap(0.1))
   for (let count = 0; count < 13; count++) await locks.acquire(`lock${count}`)

@@ -28,6 +28,7 @@ import {
   type NewJob,
   settingNames,
 } from '../../../../model/apps/queue.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
@@ -36,7 +37,17 @@ import { internPolicy, noAttempts, noLease, withJobState } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
 import { freeJobsOf, releaseReservedJobs } from './lost-jobs.js'
 import { hasJobHistory } from './queries.js'
-import { cancelJob, dropJob, emptyQueue, endRevoked, entryState, settleQueue, writeJob, writeQueue } from './transitions.js'
+import {
+  cancelJob,
+  dropFinished,
+  dropJob,
+  emptyQueue,
+  endRevoked,
+  entryState,
+  settleQueue,
+  writeJob,
+  writeQueue,
+} from './transitions.js'
 
 /** A new job is the tuple `[id, data, delayMs, priority, group, policy]`. */
 export const newJob: Reader<NewJob> = (value, path) => {
@@ -162,6 +173,16 @@ export const queueOps = {
         writeJob(draft, withJobState(job, 'waiting', job.atMs))
       }
       settleQueue(draft, key, count)
+    },
+  ),
+  /** Evicts the oldest `count` completed or cancelled jobs. The leader proposes it when the managers are short of memory. */
+  'queue.evict': operationInNamespace(
+    { level: levelFor('memoryEviction'), isAnonymous: true, fields: { queue: string, count: natural } },
+    (draft, { queue, count, namespace }) => {
+      const key = keyIn(namespace, queue)
+      const oldest = () => draft.tables.queues.index(key).firstSpent
+      for (let [job, left] = [oldest(), count]; job !== undefined && left > 0; job = oldest(), left--) dropFinished(draft, job)
+      settleQueue(draft, key, 0)
     },
   ),
   /** Stops waiting for the worker of an expired lease, and offers its reserved jobs to all workers. */
