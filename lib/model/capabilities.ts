@@ -107,7 +107,7 @@ export const capabilities = {
   releaseMarks: 11,
   /** Records of the images that a deploy has built before its release. */
   unreleasedBuilds: 11,
-  /** Fewer errors stored with a job while the managers are short of memory. */
+  /** Fewer errors stored with a job, and refused commits of jobs, while the managers are short of memory. */
   shortJobErrors: 11,
   /** Completed jobs are evicted while the managers are short of memory. */
   memoryEviction: 11,

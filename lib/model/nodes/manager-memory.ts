@@ -37,7 +37,7 @@ export interface MemoryUse {
 
 /** From this part of a limit on, a problem warns of it. */
 export const warningRatio = 0.75
-/** Stack deploys may exceed a limit by this factor. */
+/** Stack deploys and the keys that jobs commit may exceed a limit by this factor. */
 export const reserveRatio = 1.25
 /** An app that takes this part of its heap gets a problem. */
 export const appHeapRatio = 0.7

@@ -9,8 +9,10 @@ import { commandExtraBytes } from '../../model/apps/machine.js'
 import { jobKey, type NewJob } from '../../model/apps/queue.js'
 import type { Footprint } from '../../model/nodes/manager-memory.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
 import type { Op } from './command.js'
 import { overheadBytes, weigh } from './footprint.js'
+import type { KeyChanges } from './resources/queue/key-changes.js'
 import type { StoreView } from './view.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
@@ -42,6 +44,11 @@ export function growthOf(view: StoreView, ops: readonly Op[]): Footprint {
       writeKey(key, op.namespace, increment === undefined ? value : counterValue)
   }
   return growth
+}
+
+/** The growth by the keys that a job commits. */
+export function growthByKeys(view: StoreView, keys: KeyChanges, namespace: string | undefined): Footprint {
+  return growthOf(view, [{ op: 'queue.add', queue: '', jobs: [], keys, ...inNamespace(namespace) }])
 }
 
 function heapGrowthOf(view: StoreView, op: Op): number {

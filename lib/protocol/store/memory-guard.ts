@@ -18,7 +18,8 @@ import {
 import type { Op } from './command.js'
 import { evictableBytes } from './eviction.js'
 import { footprintOf, overheadBytes, total } from './footprint.js'
-import { growthOf } from './growth.js'
+import { growthByKeys, growthOf } from './growth.js'
+import type { KeyChanges } from './resources/queue/key-changes.js'
 import type { StoreView } from './view.js'
 
 export interface VoterMemory {
@@ -28,8 +29,8 @@ export interface VoterMemory {
 
 /** The length to which a job's error is cut in a full cluster. */
 const errorCharsMax = 60
-/** Beyond this part of the limit, no error is stored. */
-const errorsRatioMax = 1.1
+/** Errors may take this part of the limit on top of it. Beyond that, none is stored. */
+const errorsShare = 0.1
 
 /** Locks may take this part of the data's limit on top of it. Their holders, often the same process, need three times as much. */
 const claimsShare = 0.25
@@ -50,7 +51,10 @@ export class MemoryGuard {
   /** A stack deploy may use the reserve, because it may be a rollback, or bring the cure. */
   rejectionOf(view: StoreView, growth: Footprint, ops: readonly Op[] = []): SkeinError | undefined {
     if (ops.some(({ op }) => op === 'claim.ask')) return this.#rejectionOfClaim(view)
-    const ratioMax = ops[0]?.op === 'deploy.write' ? reserveRatio : 1
+    return this.#rejectionBeyond(ops[0]?.op === 'deploy.write' ? reserveRatio : 1, view, growth)
+  }
+
+  #rejectionBeyond(ratioMax: number, view: StoreView, growth: Footprint): SkeinError | undefined {
     const [data, pending] = [footprintOf(view), this.#pending]
     const heapBytes = data.heapBytes + pending.heapBytes + growth.heapBytes
     const bufferBytes = data.bufferBytes + pending.bufferBytes + growth.bufferBytes
@@ -80,21 +84,38 @@ export class MemoryGuard {
   }
 
   /**
-   * Jobs must be able to end in a full cluster, but their errors can take many times their own size. So a job then keeps only the
-   * beginning of its last error, and none once those have used up their reserve.
+   * Jobs must be able to end in a full cluster, but what they leave can take many times their own size. So a job then keeps only
+   * the beginning of its last error, and its commit fails once keys have used up the reserve.
+   * @returns The command to propose, and the growth by the keys that it commits.
    */
-  withShortErrors(view: StoreView, ops: readonly Op[]): readonly Op[] {
+  withinReserve(view: StoreView, ops: readonly Op[]): { readonly ops: readonly Op[]; readonly growth?: Footprint } {
     const [op] = ops
-    if (ops.length !== 1 || (op?.op !== 'queue.exchange' && op?.op !== 'queue.endLate')) return ops
-    if (op.ends.every(({ error }) => error === undefined)) return ops
-    const data = footprintOf(view)
+    if (ops.length !== 1 || (op?.op !== 'queue.exchange' && op?.op !== 'queue.endLate')) return { ops }
+    if (op.ends.every(({ error, keys }) => error === undefined && keys === undefined)) return { ops }
+    const [data, canLimit] = [footprintOf(view), supports(view.cluster, 'shortJobErrors')]
     const ratio = Math.max(0, ...this.voters().map(({ memory }) => memoryUse(data, memory).ratio))
-    if (ratio <= 1) return ops
-    const limit = supports(view.cluster, 'shortJobErrors') && { errorsMax: ratio > errorsRatioMax ? 0 : 1 }
-    const ends = op.ends.map(({ stack: _, ...end }) =>
-      end.error === undefined ? end : { ...end, error: end.error.slice(0, errorCharsMax).toWellFormed(), ...limit },
-    )
-    return [{ ...op, ends }]
+    let growth: Footprint = { heapBytes: 0, bufferBytes: 0 }
+    const fits = (keys: KeyChanges): boolean => {
+      const { heapBytes, bufferBytes } = growthByKeys(view, keys, op.namespace)
+      if (heapBytes <= 0 && bufferBytes <= 0) return true
+      const sum = { heapBytes: growth.heapBytes + heapBytes, bufferBytes: growth.bufferBytes + bufferBytes }
+      if (this.#rejectionBeyond(reserveRatio, view, sum) !== undefined) return false
+      growth = sum
+      return true
+    }
+    const ends = op.ends.map((end) => {
+      const checked = canLimit && end.keys !== undefined && !fits(end.keys) ? { ...end, lacksMemory: true } : end
+      if (ratio <= 1 || (end.error === undefined && end.keys === undefined)) return checked
+      const { stack: _, error, ...rest } = checked
+      // Only the stored error tells a worker that its commit has failed.
+      const errorsMax = ratio > (end.keys === undefined ? 1 : reserveRatio) + errorsShare ? 0 : 1
+      return {
+        ...rest,
+        ...(error !== undefined && { error: error.slice(0, errorCharsMax).toWellFormed() }),
+        ...(canLimit && { errorsMax }),
+      }
+    })
+    return { ops: [{ ...op, ends }], growth }
   }
 }
 

@@ -306,7 +306,7 @@ export class Store implements AsyncDisposable {
     }
     if (decided.length === 0) return { ok: true, version: this.appliedIndex }
     const growth = this.memory.growthOf(this.#tables, decided, options.by)
-    if (growth === undefined) return await this.#submit(this.memory.withShortErrors(this.#tables, decided), options)
+    if (growth === undefined) return await this.#submitCounted(this.memory.withinReserve(this.#tables, decided), options)
     const rejection = this.memory.rejectionOf(this.#tables, growth, decided)
     if (rejection !== undefined) {
       // The refusal stands even if memory is freed meanwhile, because later writes of the caller may be in the log by then.
@@ -314,12 +314,13 @@ export class Store implements AsyncDisposable {
       if (applied?.ok === true) return applied
       throw applied === undefined ? rejection : rejectionOf(applied)
     }
+    return await this.#submitCounted({ ops: decided, growth }, options)
+  }
+
+  #submitCounted({ ops, growth }: ReturnType<MemoryGuard['withinReserve']>, options: SubmitOptions): Promise<AcceptedOutcome> {
+    if (growth === undefined) return this.#submit(ops, options)
     this.memory.count(growth, 1)
-    try {
-      return await this.#submit(decided, options)
-    } finally {
-      this.memory.count(growth, -1)
-    }
+    return this.#submit(ops, options).finally(() => this.memory.count(growth, -1))
   }
 
   /** Proposes one eviction at a time, until none is due. After a failure, the next write tries again. */

@@ -103,6 +103,22 @@ t.test('completed jobs and their results give way, oldest first, and cause no re
   t.same(await completed(), ['job28', 'job29'], 'the newest ones stay')
 })
 
+t.test('the keys that jobs commit may use the reserve, and fail the attempt beyond it', async (t) => {
+  const peer = await start(t, 'm1', new ScriptedHeap(2))
+  const queue = createQueue(peer, 'mail')
+  await queue.addMany(Array.from({ length: 10 }, (_, at) => ({ data: '', id: `job${at}`, attemptsMax: 1 })))
+  const errors: string[] = []
+  const writes = (id: string) => Array.from({ length: 500 }, (_, at) => ({ key: `${id}/${at}`, value: '' }))
+  const worker = queue.work((job) => job.commit([], writes(job.id)), {
+    concurrency: 10,
+    onFailed: ({ message }) => void errors.push(message),
+  })
+  await eventually('three attempts have failed', () => errors.length === 3)
+  await worker.stop()
+  t.match(errors[0], /no memory for the keys/)
+  t.match((await queue.status()).counts, { completed: 7, dead: 3 })
+})
+
 t.test('locks have a limit of their own', async (t) => {
   const { locks } = await start(t, 'm1', new ScriptedHeap(0.1))
   for (let count = 0; count < 13; count++) await locks.acquire(`lock${count}`)

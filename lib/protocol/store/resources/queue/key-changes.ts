@@ -15,7 +15,7 @@ export const keyChanges = object({
   /** Without `value` and `increment`, the key is deleted. */
   writes: array(object({ key: string, value: optional(bytes), increment: optional(integer), ttlMs: optional(natural) })),
 })
-type KeyChanges = Read<typeof keyChanges>
+export type KeyChanges = Read<typeof keyChanges>
 
 /** @throws {SkeinError} as the operations on keys */
 export function changeKeys(draft: StoreDraft, { checks, writes }: KeyChanges, namespace: string | undefined): void {

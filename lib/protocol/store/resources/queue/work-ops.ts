@@ -52,6 +52,8 @@ const end = object({
   delayMs: optional(natural),
   /** The job keeps only this many of its latest errors. The leader sets it, from the capability `shortJobErrors` on. */
   errorsMax: optional(natural),
+  /** The managers have no memory for `keys`. The leader sets it, from the same capability on. */
+  lacksMemory: optional(boolean),
 })
 type AttemptReport = Read<typeof end>
 
@@ -152,7 +154,8 @@ function endAttempt(
   else if (outcome !== 'completed') failAttempt(draft, job, triesWithError(draft, job, namespace, outcome, end), 'retry', counts)
   else {
     const error = tryToComplete(draft, job, end, namespace, counts)
-    if (error !== undefined) failAttempt(draft, job, triesWithError(draft, job, namespace, 'commit', { error }), 'retry', counts)
+    if (error === undefined) return
+    failAttempt(draft, job, triesWithError(draft, job, namespace, 'commit', { ...end, error, stack: '' }), 'retry', counts)
   }
 }
 
@@ -184,6 +187,7 @@ function tryToComplete(
   counts: QueueTotalsDelta,
 ): string | undefined {
   const { result, error, keys } = end
+  if (end.lacksMemory) return 'the managers have no memory for the keys (ERR_SKEIN_TOO_LARGE)'
   const rejection = keys && tryToChangeKeys(draft, keys, namespace)
   if (rejection !== undefined) return rejection
   counts.completed = (counts.completed ?? 0) + 1
