@@ -3,6 +3,7 @@
  * the leader, and does no I/O. A trace is a multi-line stack trace.
  */
 
+import type { HeapShare } from '../../../base/heap-share.js'
 import { jsonLine, jsonText, mayShow, piecesMax, plainText, TraceFinder } from '../../../model/tasks/log-text.js'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { LogRequest } from './logs.js'
@@ -29,9 +30,12 @@ export function isSearch({ grep, untilMs, head }: LogRequest): boolean {
  * Creates the buffer for a search's results. A search of a single millisecond has no line limit, only a size limit, because the
  * caller could not narrow it further.
  */
-export function searchResultBuffer<Line extends UnitLogLine>({ sinceMs, untilMs, head, tail }: LogRequest): BoundedLines<Line> {
+export function searchResultBuffer<Line extends UnitLogLine>(
+  { sinceMs, untilMs, head, tail }: LogRequest,
+  share?: HeapShare,
+): BoundedLines<Line> {
   const limit = sinceMs !== undefined && sinceMs === untilMs ? { ...searchLimit, lines: Infinity } : searchLimit
-  return new BoundedLines(limit, head ?? tail, head === undefined ? 'newest' : 'oldest')
+  return new BoundedLines(limit, head ?? tail, head === undefined ? 'newest' : 'oldest', share)
 }
 
 export type LogFilter = Pick<LogRequest, 'grep' | 'ignoreCase' | 'sinceMs' | 'untilMs' | 'streams' | 'traces'>
@@ -131,9 +135,15 @@ export async function* matchingLines(lines: AsyncIterable<UnitLogLine>, filter: 
 /** Includes a fixed overhead, because an empty line uses memory too. */
 export const sizeOf = ({ text, bytes }: Pick<UnitLogLine, 'text' | 'bytes'>): number => text.length + (bytes?.length ?? 0) + 100
 
+/** What the objects of a held line take beyond `sizeOf`. */
+const entryBytes = 200
+/** A read may hold this much however many others there are. */
+const sharedCharsMin = 256 * 1024
+
 /** Keeps the newest or oldest lines within a limit. Lines come in any order, and take at most 1.5 times the limit meanwhile. */
 export class BoundedLines<Line extends UnitLogLine> {
-  readonly #limit: LogLimit
+  #limit: LogLimit
+  readonly #share: HeapShare | undefined
   readonly #tail: number
   #entries: { readonly line: Line; readonly atMs: number; readonly rank: number }[] = []
   #chars = 0
@@ -142,8 +152,12 @@ export class BoundedLines<Line extends UnitLogLine> {
   #floorMs = -Infinity
   #isCut = false
 
-  /** @param tail The number of lines that the caller asked for. Dropping lines beyond it does not set `isCut`. */
-  constructor(limit: LogLimit, tail = Infinity, end: 'newest' | 'oldest' = 'newest') {
+  /**
+   * @param tail The number of lines that the caller asked for. Dropping lines beyond it does not set `isCut`.
+   * @param share Lowers the limit while all reads together hold too much. The caller releases it.
+   */
+  constructor(limit: LogLimit, tail = Infinity, end: 'newest' | 'oldest' = 'newest', share?: HeapShare) {
+    this.#share = share
     this.sign = end === 'newest' ? 1 : -1
     this.#limit = limit
     this.#tail = tail
@@ -156,8 +170,10 @@ export class BoundedLines<Line extends UnitLogLine> {
     if (this.sign * atMs < this.#floorMs) return
     this.#entries.push({ line, atMs, rank })
     this.#chars += sizeOf(line)
+    const isShort = this.#share?.add(sizeOf(line) + entryBytes) === false && this.#chars > 1.5 * sharedCharsMin
+    if (isShort) this.#limit = { ...this.#limit, chars: Math.min(this.#limit.chars, Math.max(sizeOf(line), this.#chars / 1.5)) }
     const { lines, chars } = this.#limit
-    if (this.#entries.length > 1.5 * Math.min(lines, this.#tail) + 100 || this.#chars > 1.5 * chars) this.#trim()
+    if (isShort || this.#entries.length > 1.5 * Math.min(lines, this.#tail) + 100 || this.#chars > 1.5 * chars) this.#trim()
   }
 
   /** Whether a line between these times could still be kept. */
@@ -180,6 +196,7 @@ export class BoundedLines<Line extends UnitLogLine> {
     for (const { line, atMs } of this.sign === 1 ? this.#entries : this.#entries.toReversed()) {
       if (this.#entries.length - dropped <= linesMax && this.#chars <= this.#limit.chars) break
       this.#chars -= sizeOf(line)
+      this.#share?.add(-sizeOf(line) - entryBytes)
       this.#floorMs = this.sign * atMs
       this.#isCut = true
       dropped++

@@ -6,6 +6,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../../base/errors.js'
+import { HeapShare } from '../../../base/heap-share.js'
 import { setImmediate } from '../../../base/timers.js'
 import { missingText } from '../../../model/legacy-text/markers.js'
 import { parseTaskId } from '../../../model/tasks/task.js'
@@ -67,29 +68,46 @@ export async function* searchRetainedLogs(
   const groups = isSearch(request) ? [logs] : [...listed.map((log) => [log]), logs.filter(({ source }) => source === undefined)]
   const filter = request.follow ? { ...request, untilMs: beganMs - 1 } : request
   if (isStreamed && (yield* streamLogs(archive, logs, filter, signal)) && !signal.aborted) yield marked('late')
+  const bufferFor = (share: HeapShare): Found =>
+    isSearch(request) ? searchResultBuffer(request, share) : new BoundedLines(tailLimit, request.tail, 'newest', share)
   for (const group of isStreamed ? [] : groups) {
-    const found: Found = isSearch(request) ? searchResultBuffer(request) : new BoundedLines(tailLimit, request.tail)
-    const late = new AbortController()
-    const cancel = clock.after(scanMs, () => late.abort())
-    const abort = (): void => late.abort()
-    signal.addEventListener('abort', abort)
-    try {
-      if (!signal.aborted) await scan(archive, group, filter, found, late.signal)
-    } finally {
-      cancel()
-      signal.removeEventListener('abort', abort)
-    }
+    const mark = yield* searchGroup(archive, group, filter, bufferFor, signal)
     if (signal.aborted) return
+    if (mark !== undefined) yield marked(mark)
+  }
+  // The closing marker says up to when lines may have been deleted, for their age or to free space.
+  yield { ...marked('begin'), agedMs: beganMs - archive.options.keepMs, deletedMs: archive.deletedMs(service) }
+}
+
+/** Yields the lines of tasks that share a limit. Returns the mark that says why some are missing. */
+async function* searchGroup(
+  archive: LogArchive,
+  logs: readonly SearchedLog[],
+  filter: LogRequest,
+  bufferFor: (share: HeapShare) => Found,
+  signal: AbortSignal,
+): AsyncGenerator<NodeLine, NodeLine['mark']> {
+  const [share, late] = [new HeapShare(), new AbortController()]
+  const found = bufferFor(share)
+  const abort = (): void => late.abort()
+  const cancel = archive.options.clock.after(scanMs, abort)
+  signal.addEventListener('abort', abort)
+  try {
+    if (!signal.aborted) await scan(archive, logs, filter, found, late.signal)
+    cancel()
+    if (signal.aborted) return undefined
     const { lines, isCut } = found.result()
     for (const [index, line] of lines.entries()) {
       if (index % linesPerTick === linesPerTick - 1) await setImmediate()
       yield line
     }
-    if (late.signal.aborted) yield marked('late')
-    else if (isCut) yield marked('full')
+    if (late.signal.aborted) return 'late'
+    return isCut ? 'full' : undefined
+  } finally {
+    cancel()
+    signal.removeEventListener('abort', abort)
+    share.release()
   }
-  // The closing marker says up to when lines may have been deleted, for their age or to free space.
-  yield { ...marked('begin'), agedMs: beganMs - archive.options.keepMs, deletedMs: archive.deletedMs(service) }
 }
 
 function logsOf(

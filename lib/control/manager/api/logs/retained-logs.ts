@@ -12,6 +12,7 @@ import { Channel } from '../../../../base/async/channel.js'
 import { deferred } from '../../../../base/async/deferred.js'
 import { mergeSorted } from '../../../../base/async/merge-sorted.js'
 import { messageOf } from '../../../../base/errors.js'
+import { HeapShare } from '../../../../base/heap-share.js'
 import { setImmediate } from '../../../../base/timers.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import { invalidOption } from '../../../../model/options.js'
@@ -26,7 +27,7 @@ import {
 } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
 import type { ControlDeps } from '../deps.js'
-import { cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withExtraLine } from './merge-logs.js'
+import { cutLine, type LogSources, mergeLogs, noticeLine, tailedLine, unavailableLine, withExtraLine } from './merge-logs.js'
 
 export type LogDeps = Pick<ControlDeps, 'store' | 'agentLogs' | 'clock'>
 
@@ -43,6 +44,7 @@ export interface LogScope {
 }
 
 interface Sources extends Omit<LogDeps, 'store'> {
+  readonly share?: HeapShare
   readonly nodes: Iterable<NodeLogResponse['node']>
   readonly listed: readonly { readonly id: string; readonly node: string | undefined }[]
 }
@@ -83,6 +85,24 @@ export async function* retainedLogs(
   request: LogRequest,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
+  const share = new HeapShare()
+  try {
+    const followed = yield* existingLines(deps, scope, request, share, signal)
+    share.release()
+    if (followed !== undefined) yield* mergeLogs(followed, request, signal)
+  } finally {
+    share.release()
+  }
+}
+
+/** Returns what a reader that follows reads next. */
+async function* existingLines(
+  deps: LogDeps,
+  scope: LogScope,
+  request: LogRequest,
+  share: HeapShare,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<LogLine, LogSources | undefined> {
   const { store, agentLogs: open, clock } = deps
   const requestedMs = clock.wallMs()
   // A request with `grep`, `until` or `head` is a search. Any other is a plain read.
@@ -91,12 +111,12 @@ export async function* retainedLogs(
   const listed = tasks.map((task) => ({ id: taskId(task), node: task.node }))
   const stopped = anySignal(signal ? [signal] : [])
   setMaxListeners(0, stopped) // each node adds a listener
-  const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed }
+  const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed, share }
   const isStreamed = !searches && request.tail === undefined
   const { lines, notices, responses } = isStreamed
     ? yield* streamLogs(sources, scope, request, stopped)
     : await gatherLogs(sources, scope, request, stopped)
-  if (stopped.aborted) return
+  if (stopped.aborted) return undefined
   const byNode = new Map<string | undefined, NodeLogResponse>(responses.map((response) => [response.node.id, response]))
   if (!searches && !request.follow) {
     for (const task of tasks) {
@@ -108,11 +128,11 @@ export async function* retainedLogs(
   const covered = new Set(scope.tasks().map(({ handle }) => handle))
   for (const [index, line] of lines.sort(byTime).entries()) {
     if (index % linesPerTick === linesPerTick - 1) await setImmediate()
-    if (stopped.aborted) return
+    if (stopped.aborted) return undefined
     yield line
   }
   yield* notices
-  if (!request.follow) return
+  if (!request.follow) return undefined
   const { tail: _, ...untailed } = withExtraLine(request)
   const requestFor = (task: string, node: string): LogRequest => {
     const { beganMs, failure } = byNode.get(node) ?? {}
@@ -120,7 +140,7 @@ export async function* retainedLogs(
     if (!searches && failure !== undefined && beganMs === undefined) return request
     return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? requestedMs) }
   }
-  yield* mergeLogs({ store, clock, tasks: scope.tasks, requestFor, open }, request, signal)
+  return { store, clock, tasks: scope.tasks, requestFor, open }
 }
 
 const byTime = (a: LogLine, b: LogLine): number => a.at.getTime() - b.at.getTime()
@@ -131,7 +151,7 @@ async function* streamLogs(sources: Sources, scope: LogScope, request: LogReques
   const stopped = anySignal([signal, over.signal])
   setMaxListeners(0, stopped)
   const hosts = new Set(sources.listed.map(({ node }) => node))
-  const unsorted = new BoundedLines<LogLine>(tailLimit)
+  const unsorted = new BoundedLines<LogLine>(tailLimit, Infinity, 'newest', sources.share)
   const queries = Array.from(sources.nodes, (node) => {
     const items = new Channel<LogLine>(waitingCharsMax, sizeOf)
     const sorted = deferred<undefined>()
@@ -171,16 +191,27 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
   const hosts = new Set(sources.listed.map(({ node }) => node))
   // In a plain read, the nodes apply `tail` to each listed task. All other tasks count as one.
   const listed = new Set(searches ? [] : sources.listed.map(({ id, node }) => `${id} ${node}`))
-  const together = searches ? searchResultBuffer<LogLine>(request) : new BoundedLines<LogLine>(tailLimit, request.tail)
-  const apart = new BoundedLines<LogLine>(tailLimit)
+  const together = searches
+    ? searchResultBuffer<LogLine>(request, sources.share)
+    : new BoundedLines<LogLine>(tailLimit, request.tail, 'newest', sources.share)
+  const apart = new BoundedLines<LogLine>(tailLimit, Infinity, 'newest', sources.share)
+  // By node: how far its lines reach from the requested end, as a time multiplied by `sign`.
+  const [reached, { sign }] = [new Map<string, number>(), together]
   const responses = await Promise.all(
     Array.from(sources.nodes, (node) => {
       const timeoutKind = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
-      const take = (line: LogLine): void => (listed.has(`${line.task} ${node.id}`) ? apart : together).add(line)
+      const take = (line: LogLine): void => {
+        const buffer = listed.has(`${line.task} ${node.id}`) ? apart : together
+        buffer.add(line)
+        reached.set(node.id, Math.min(reached.get(node.id) ?? Infinity, sign * line.at.getTime()))
+      }
       return queryNode(sources, node, scope, withExtraLine(request), { firstMs: firstResponseMs[timeoutKind], take, signal })
     }),
   )
-  const [ofAll, ofListed] = [together.result(), apart.result()]
+  // A busy node cuts its response sooner than the others. A page must end there too, or the next one would skip its lines.
+  const cuts = responses.map(({ node, cut }) => (searches && cut === 'full' ? reached.get(node.id) : undefined) ?? -Infinity)
+  const [gathered, ofListed, floorMs] = [together.result(), apart.result(), Math.max(...cuts)]
+  const ofAll = { ...gathered, lines: gathered.lines.filter(({ at }) => sign * at.getTime() >= floorMs) }
   const found = [...ofAll.lines, ...ofListed.lines]
   const lines =
     scope.tailsReplicas && !searches

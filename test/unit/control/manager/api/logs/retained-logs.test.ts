@@ -109,3 +109,19 @@ t.test('a read without a tail merges the nodes by time, and reads only a little 
   await setImmediate()
   t.equal(open, 0)
 })
+
+t.test('a page ends where a node has cut its response, so that the next one skips nothing', async (t) => {
+  const nodes = ['busy', 'idle'].map((id) => ({ id, name: id, state: 'ready' }))
+  const deps = {
+    store: { view: () => ({ nodes: () => nodes }) },
+    clock: { wallMs: () => 50, after: () => () => {} },
+    async *agentLogs(node: string): AsyncGenerator<NodeLine> {
+      if (node === 'busy') yield* [begin, line(1, 2, '2'), { ...begin, mark: 'full' } as const]
+      else yield* [begin, line(2, 1, '1'), line(2, 3, '3')]
+    },
+  } as unknown as LogDeps
+  const found: string[] = []
+  for await (const each of retainedLogs(deps, { service, kept: {}, tasks: () => [] }, { follow: false, head: 5 }, undefined))
+    found.push(each.notice ?? each.text)
+  t.same(found, ['1', '2', 'cut'])
+})
