@@ -256,11 +256,12 @@ function deletedNotice(responses: readonly NodeLogResponse[], fromMs: number): L
 }
 
 function* nodeNotices(responses: readonly NodeLogResponse[], extent: 'name-nodes' | 'cuts-only'): Generator<LogLine> {
-  for (const { node, failure, cut } of responses) {
+  for (const { node, failure, cut, beganMs } of responses) {
     const { name } = node
     if (cut === 'late')
       yield noticeLine('cut', name, `${name} ran out of time before it had read all lines; narrow --since and --until`)
-    if (failure === undefined || extent === 'cuts-only') continue
+    // A response that breaks off has been cut too.
+    if (failure === undefined || (extent === 'cuts-only' && beganMs === undefined)) continue
     yield noticeLine('unanswered', name, `${name} did not respond: ${failure}`)
   }
 }

@@ -125,3 +125,18 @@ t.test('a page ends where a node has cut its response, so that the next one skip
     found.push(each.notice ?? each.text)
   t.same(found, ['1', '2', 'cut'])
 })
+
+t.test('a node that fails in the middle of its lines is named', async (t) => {
+  const deps = {
+    store: { view: () => ({ nodes: () => [{ id: 'dying', name: 'dying', state: 'ready' }] }) },
+    clock: { wallMs: () => 50, after: () => () => {} },
+    async *agentLogs(): AsyncGenerator<NodeLine> {
+      yield* [{ ...begin, isSorted: true } as const, line(1, 1, 'first')]
+      throw new Error('link lost')
+    },
+  } as unknown as LogDeps
+  const found: string[] = []
+  for await (const { text } of retainedLogs(deps, { service, kept: {}, tasks: () => [] }, { follow: false }, undefined))
+    found.push(text)
+  t.same(found, ['first', '[skein] dying did not respond: link lost'])
+})
