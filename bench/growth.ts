@@ -11,7 +11,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { deferred } from '../lib/base/async/deferred.js'
 import { seededRandom } from '../lib/base/random.js'
 import { systemClock, systemRandom } from '../lib/base/system.js'
 import { tablesOfLog } from '../lib/control/manager/index.js'
@@ -103,7 +102,7 @@ async function start(dir: string): Promise<void> {
 
 async function started(dir: string): Promise<Started> {
   const child = fork(fileURLToPath(import.meta.url), ['start', dir], { execArgv: ['--expose-gc'] })
-  const response = deferred<Started>()
+  const response = Promise.withResolvers<Started>()
   child.once('message', (message) => response.resolve(message as Started))
   child.once('exit', (code) => response.reject(new Error(`the manager ended with ${code}`)))
   const result = await response.promise

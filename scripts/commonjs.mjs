@@ -21,7 +21,7 @@ export async function bundleCommonJs(root, out, names) {
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     // Jest needs a flag for `import()`.
     supported: { 'dynamic-import': false },
     define: { 'import.meta': '__importMeta' },

@@ -33,8 +33,8 @@ const bundled = {
   '@exodus/bytes': {},
 }
 
-/** undici loads this file, and with it most of `fetch`, only for a FormData body. The proxy sends only bytes. */
-const unusedFile = /[\\/]undici[\\/]lib[\\/]web[\\/]fetch[\\/]body\.js$/
+/** undici loads `body.js`, and with it most of `fetch`, only for a FormData body. `milo` is an experimental parser, which is off. */
+const unusedFile = /[\\/]undici[\\/]lib[\\/](web[\\/]fetch[\\/]body|milo[\\/][\w-]+)\.js$/
 
 /** `output` has Rolldown's output options. Resolves with the paths of the bundled files. */
 export async function bundleModules(root, input, output) {
@@ -42,7 +42,7 @@ export async function bundleModules(root, input, output) {
     cwd: root,
     input,
     platform: 'node',
-    transform: { target: 'node20' },
+    transform: { target: 'node26' },
     // As `sideEffects` in package.json says. A module or package is loaded only where its exports are used.
     treeshake: { moduleSideEffects: false },
     // An inlined constant leaves a needless import of its chunk behind.

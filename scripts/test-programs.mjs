@@ -36,7 +36,7 @@ async function bundleScript(source, outfile) {
     bundle: true,
     format: 'iife',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     external: ['classic-level'],
     minify: true,
     sourcemap: true,

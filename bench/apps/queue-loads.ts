@@ -1,5 +1,4 @@
 /** The loads on a job queue, the same for skein and for its rival. */
-import { deferred } from '../../lib/base/async/deferred.js'
 import type { Queue } from '../../lib/features/queues/index.js'
 
 export const inFlight = 64
@@ -28,7 +27,7 @@ export function targetOf(queue: Queue<unknown>): QueueTarget {
 
 /** Each of 64 producers waits for its answer before it adds again. The time ends when the last job is completed. */
 export async function jobsPerSecond(target: QueueTarget, count: number): Promise<number> {
-  const [handled, beganMs] = [deferred(), performance.now()]
+  const [handled, beganMs] = [Promise.withResolvers<void>(), performance.now()]
   let [toAdd, toHandle] = [count, count]
   target.handle = () => --toHandle === 0 && handled.resolve()
   const producer = async (): Promise<void> => {

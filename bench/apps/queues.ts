@@ -1,6 +1,5 @@
 /** The figures of `skein/queue`. The app is a client, as an app of Redis is. */
 import { setTimeout } from 'node:timers/promises'
-import { deferred } from '../../lib/base/async/deferred.js'
 import { AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
 import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
@@ -80,7 +79,7 @@ export async function queueBacklogRows(runs: number): Promise<readonly Row[]> {
       await queue.addMany(Array.from({ length: backlog }, (_, at) => ({ data: sample, delayMs: delayMs && delayMs + at })))
       await queue.addMany(Array.from({ length: inFlight }, () => ({ data: sample })))
       sides.push(async () => {
-        const [done, beganMs] = [deferred(), performance.now()]
+        const [done, beganMs] = [Promise.withResolvers<void>(), performance.now()]
         let left = 10_000
         const handle = async (): Promise<void> => {
           await queue.add(sample)

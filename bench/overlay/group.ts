@@ -4,7 +4,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { unreachable } from '../../lib/base/assert.js'
-import { deferred } from '../../lib/base/async/deferred.js'
 import { TestAuthority } from '../../lib/lab/testing/test-authority.js'
 import { loopback, type Network } from '../../test/cluster/chaos/network.js'
 import { until } from '../raft/cluster.js'
@@ -77,7 +76,7 @@ export class MemberGroup {
   get broken(): Promise<never> {
     return this.#broken.promise
   }
-  readonly #broken = deferred<never>()
+  readonly #broken = Promise.withResolvers<never>()
   /** The error for an unexpected exit. */
   #fault: Error | undefined
   readonly #killed = new Set<ChildProcess>()

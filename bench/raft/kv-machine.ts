@@ -29,7 +29,7 @@ export class KvMachine implements StateMachine {
     for await (const chunk of chunks) parts.push(chunk)
     const bytes = Buffer.concat(parts)
     this.values.clear()
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const [keyBytes, sizeBytes] = [bytes.readUInt16BE(at), bytes.readUInt32BE(at + 2)]
       const keyEnd = at + 6 + keyBytes
       this.values.set(bytes.toString('latin1', at + 6, keyEnd), Buffer.from(bytes.subarray(keyEnd, keyEnd + sizeBytes)))

@@ -43,7 +43,7 @@ export async function speed({ runs }: Settings): Promise<readonly Row[]> {
     try {
       haproxy = await startHaproxy({ host: hosts[0], port: published + 2 }, direct)
       const paths = { skein, remote, bare, haproxy }
-      for (const path of [remote, skein, bare]) for (let done = 0; done < warmUpConnections; ) done += await connections(path)
+      for (const path of [remote, skein, bare]) for (let done = 0; done < warmUpConnections;) done += await connections(path)
       return [
         ...(await compare('new connections/s', 'connection', paths, runs, connections)),
         ...(await latency(direct, paths)),

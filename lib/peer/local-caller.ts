@@ -1,4 +1,3 @@
-import { anySignal } from '../base/async/any-signal.js'
 import { SharedIntervals } from '../base/async/shared-intervals.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
@@ -132,7 +131,7 @@ export class OwnCaller implements ControlCaller {
    */
   async *#fromBest(open: Open, cursor: AnyCursor, signal: AbortSignal | undefined): AsyncGenerator {
     const { stopping, clock } = this.#deps
-    const over = anySignal(signal === undefined ? [stopping] : [stopping, signal])
+    const over = AbortSignal.any(signal === undefined ? [stopping] : [stopping, signal])
     while (!over.aborted) {
       const source = this.#source()
       const sourceChanged = new AbortController()
@@ -140,7 +139,7 @@ export class OwnCaller implements ControlCaller {
       // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
       over.addEventListener('abort', release, { once: true })
       try {
-        for await (const item of open(source, anySignal([over, sourceChanged.signal]))) if (cursor.isNew(item)) yield item
+        for await (const item of open(source, AbortSignal.any([over, sourceChanged.signal]))) if (cursor.isNew(item)) yield item
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_STOPPED')) throw error
       } finally {

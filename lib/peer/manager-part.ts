@@ -4,7 +4,6 @@
  * running.
  */
 
-import { anySignal } from '../base/async/any-signal.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Storage } from '../base/storage/index.js'
@@ -221,7 +220,7 @@ export class ManagerPart {
       node,
       clock,
       random: systemRandom,
-      signal: anySignal([waiting.signal, this.#stopping.signal]),
+      signal: AbortSignal.any([waiting.signal, this.#stopping.signal]),
       pool,
       forward: managerCalls(pool, clock).forward,
       known: onLeaderUnseen,

@@ -4,7 +4,6 @@
  */
 
 import { types } from 'node:util'
-import { deferred } from '../base/async/deferred.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError, messageOf, SkeinError, unexpectedOption } from '../base/errors.js'
 import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/machines/checks.js'
@@ -67,7 +66,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
 
   async restore(chunks: AsyncGenerator<Uint8Array>): Promise<void> {
     this.#use.hasState = true
-    const [name, abandoned] = ['stateMachine.restore', deferred()]
+    const [name, abandoned] = ['stateMachine.restore', Promise.withResolvers<void>()]
     this.#abandonRestore = () => {
       this.#warn(`${name} has not finished, and stop() no longer waits for it`)
       abandoned.resolve()

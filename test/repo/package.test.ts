@@ -203,7 +203,7 @@ t.test('the bundles import each other without cycles, and never for side effects
   const withCode = bare.filter((file) => texts.get(file)?.trim() !== 'export {};')
   t.same(withCode, [], "an app's bundler drops these imports")
   const left = new Map([...texts].map(([file, text]) => [file, text.match(/(?<= from ")\.\/[^"]+(?=";$)/gm) ?? []]))
-  for (let before = 0; left.size !== before; ) {
+  for (let before = 0; left.size !== before;) {
     before = left.size
     for (const [file, imports] of left) if (!imports.some((each) => left.has(each))) left.delete(file)
   }

@@ -1,6 +1,6 @@
 /** Blocks the event loop until the condition holds. Returns false after a minute. */
 export function blockUntil(holds: () => boolean): boolean {
-  for (const endMs = performance.now() + 60_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 60_000; performance.now() < endMs;) {
     if (holds()) return true
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
   }

@@ -42,6 +42,6 @@ export async function get(address: string, url: string, options: RequestOptions 
 export function sendRaw(host: string, port: number, bytes: string): Promise<string> {
   const chunks: Buffer[] = []
   const socket = connect({ host, port }).on('error', () => undefined) // a refusal may end with a reset
-  socket.on('data', (chunk) => chunks.push(chunk)).write(bytes)
+  socket.on('data', (chunk: Buffer) => chunks.push(chunk)).write(bytes)
   return new Promise((resolve) => socket.on('close', () => resolve(String(Buffer.concat(chunks)))))
 }

@@ -1,5 +1,4 @@
 /** Reuses abort controllers that never aborted. On Node 20, creating a signal costs as much as the rest of a small call. */
-import { anySignal } from './any-signal.js'
 
 /** The most idle controllers that the pool keeps. When it is empty, `lend` creates a new one. */
 const poolMax = 256
@@ -16,7 +15,7 @@ export class AbortControllerPool {
     let isLent = true
     return {
       // Many calls may share the parent. A listener for each call would make Node warn of a leak.
-      signal: parent === undefined ? controller.signal : anySignal([parent, controller.signal]),
+      signal: parent === undefined ? controller.signal : AbortSignal.any([parent, controller.signal]),
       abort: () => {
         if (isLent) controller.abort()
       },

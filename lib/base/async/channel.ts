@@ -1,5 +1,3 @@
-import { type Deferred, deferred } from './deferred.js'
-
 /** A bounded queue with several writers and one reader. Writers wait while the queue is full. */
 export class Channel<T> implements AsyncIterable<T> {
   readonly #limit: number
@@ -7,8 +5,8 @@ export class Channel<T> implements AsyncIterable<T> {
   #items: T[] = []
   #size = 0
   #ended = false
-  #filled: Deferred<void> = deferred()
-  #drained: Deferred<void> = deferred()
+  #filled: PromiseWithResolvers<void> = Promise.withResolvers<void>()
+  #drained: PromiseWithResolvers<void> = Promise.withResolvers<void>()
 
   constructor(limit: number, sizeOf: (item: T) => number) {
     this.#limit = limit
@@ -35,11 +33,11 @@ export class Channel<T> implements AsyncIterable<T> {
       this.#items = []
       this.#size = 0
       this.#drained.resolve()
-      this.#drained = deferred()
+      this.#drained = Promise.withResolvers<void>()
       yield* items
       if (this.#items.length > 0) continue
       if (this.#ended) return
-      this.#filled = deferred()
+      this.#filled = Promise.withResolvers<void>()
       await this.#filled.promise
     }
   }

@@ -9,14 +9,13 @@
 import { randomUUID } from 'node:crypto'
 import { setImmediate } from '../timers.js'
 import { warnProcess } from '../user-code.js'
-import { deferred } from './deferred.js'
 
 /** The running calls of one handler. */
 export class HandlerGroup {
   /** The name of `run` in stack traces. It is random, because a bundler may load two copies of this module. */
   readonly frame = `skein_${randomUUID().slice(-12)}`
   /** Resolves when each running call awaits the stop of its peer or client. More time would not help those calls. */
-  readonly deadlocked = deferred()
+  readonly deadlocked = Promise.withResolvers<void>()
   #running = 0
   readonly #waiting: (() => void)[] = []
 

@@ -26,6 +26,6 @@ export async function* mergeSorted<T>(sources: readonly SortedSource<T>[], keyOf
       heads.splice(at + 1, 0, head)
     }
   } finally {
-    await Promise.all(heads.map(({ iterator }) => iterator.return?.()))
+    await Promise.all(heads.map(async ({ iterator }) => await iterator.return?.()))
   }
 }

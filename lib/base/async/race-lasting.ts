@@ -1,10 +1,8 @@
-import { deferred } from './deferred.js'
-
 const listenersByPromise = new WeakMap<Promise<unknown>, Set<() => void>>()
 
 /** Races `work` against a long-lived promise. `Promise.race` would retain every race and its result until that promise settles. */
 export function raceLasting<Work, Lasting>(work: Work, lasting: Promise<Lasting>): Promise<Awaited<Work | Lasting>> {
-  const settled = deferred()
+  const settled = Promise.withResolvers<void>()
   const listeners = listenersOf(lasting).add(settled.resolve)
   const race = Promise.race([work, settled.promise.then(() => lasting)])
   const unsubscribe = (): boolean => listeners.delete(settled.resolve)

@@ -55,7 +55,7 @@ export async function restoreFrom(
     if (!reader.hasBegun) return isEmpty ? 'read' : 'unread'
     if (reader.hasEnded) return 'read'
     const atReturn = reader.steps
-    for (let seen = -1; seen < reader.steps; ) {
+    for (let seen = -1; seen < reader.steps;) {
       seen = reader.steps
       await next
       await setImmediate()

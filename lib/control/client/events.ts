@@ -4,7 +4,6 @@
  */
 
 import { types } from 'node:util'
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -74,7 +73,7 @@ function history<Item>(
     if (more === true) yield* unread()
   }
   async function* followed(): AsyncGenerator<Item> {
-    const over = anySignal([o.signal, caller.stopping].filter((signal) => signal !== undefined))
+    const over = AbortSignal.any([o.signal, caller.stopping].filter((signal) => signal !== undefined))
     while (!over.aborted) {
       try {
         yield* unread()

@@ -32,7 +32,7 @@ export async function readTasks(caller: ControlCaller, filter: Filter, head: () 
     reportedUntilMs: (node) => reportedUntilMs.get(node) ?? Number.POSITIVE_INFINITY,
     gapsOn: () => gaps,
   }
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const page = await caller.call('tasks.list', { ...filter, after }, head())
     pages.push(page.items)
     // A later page's time says nothing about the tasks of an earlier page.

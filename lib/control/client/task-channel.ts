@@ -4,7 +4,6 @@
  */
 import { nanoid } from 'nanoid'
 import * as v from 'valibot'
-import { anySignal } from '../../base/async/any-signal.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { TerminalSize } from '../../model/tasks/task-io.js'
@@ -33,7 +32,7 @@ export async function* channelTo(calls: ChannelCalls, opening: ChannelOptions): 
   const id = nanoid()
   const request = checked(name, { ...opening.request, id })
   const over = new AbortController()
-  const signal = opening.signal === undefined ? over.signal : anySignal([opening.signal, over.signal])
+  const signal = opening.signal === undefined ? over.signal : AbortSignal.any([opening.signal, over.signal])
   let leader: Promise<string | undefined> | undefined
   try {
     for await (const response of calls.caller.stream('tasks.exec', { ref, request }, signal)) {

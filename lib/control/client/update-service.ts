@@ -24,7 +24,7 @@ export async function updateService(
   providedId: string | undefined,
 ): Promise<Service> {
   let skipped = 0
-  for (let conflicts = 0; ; ) {
+  for (let conflicts = 0; ;) {
     const [service, callId] = [await read(), providedId ?? nanoid()]
     try {
       return await write(service, createHash('sha256').update(`${service.id} ${skipped} ${callId}`).digest('base64url'))

@@ -3,7 +3,6 @@
  * The assignments also carry the catalog: the routes and reachable tasks that each node's proxy needs.
  */
 
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { taskId } from '../../model/tasks/task.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
@@ -28,7 +27,7 @@ export interface StreamDeps {
 interface Stream {
   readonly session: string
   readonly feed: AssignmentFeed
-  woken: Deferred<void>
+  woken: PromiseWithResolvers<void>
   /** Ids of the node's tasks that changed since the last message. */
   readonly changed: Set<string>
 }
@@ -84,7 +83,7 @@ export class AssignmentStreams {
     requireSession()
     const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#deps.store.view(), node)]
     const feed = new AssignmentFeed(node, this.#deps.openSecret, this.catalog.reader(), budgets, retention)
-    const stream: Stream = { session, feed, woken: deferred(), changed: new Set() }
+    const stream: Stream = { session, feed, woken: Promise.withResolvers<void>(), changed: new Set() }
     this.wake(node)
     this.#streams.set(node, stream)
     const onAbort = (): void => stream.woken.resolve()
@@ -97,7 +96,7 @@ export class AssignmentStreams {
         stream.changed.clear()
         if (message !== undefined) yield message
         else await stream.woken.promise
-        stream.woken = deferred()
+        stream.woken = Promise.withResolvers<void>()
       }
     } finally {
       signal.removeEventListener('abort', onAbort)

@@ -3,7 +3,6 @@
  * states to the store. `observed-rows` decides which rows count.
  */
 
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { TaskObservation } from '../../model/command.js'
@@ -31,7 +30,7 @@ export async function followRows(deps: RowFollowerDeps, signal: AbortSignal): Pr
   const read = (some: Iterable<ObservedRow>): Promise<void> => record(findInRows(some, view()))
   while (!signal.aborted) {
     const over = new AbortController()
-    const changes = rows.watch(anySignal([signal, over.signal]))[Symbol.asyncIterator]()
+    const changes = rows.watch(AbortSignal.any([signal, over.signal]))[Symbol.asyncIterator]()
     try {
       // Subscribe before reading all rows, so that no change is missed. Duplicates are harmless.
       const first = changes.next()

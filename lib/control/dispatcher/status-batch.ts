@@ -3,7 +3,6 @@
  * entry of its own. One proposal is in flight at a time. Statuses with the same key are merged while they wait.
  */
 
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 
@@ -26,7 +25,7 @@ export class StatusBatch<Key, Status> {
     StatusBatchOptions<Status>
   readonly #waiting = new Map<Key, Status>()
   /** Settles when the statuses now waiting have been flushed. */
-  #recorded: Deferred<void> | undefined
+  #recorded: PromiseWithResolvers<void> | undefined
   #flushing: Promise<void> | undefined
   #lastFlushMs = Number.NEGATIVE_INFINITY
   #cancelTimer: (() => void) | undefined
@@ -51,7 +50,7 @@ export class StatusBatch<Key, Status> {
       const was = this.#waiting.get(key)
       this.#waiting.set(key, was === undefined ? next : this.#options.merge(was, next))
     }
-    this.#recorded ??= deferred()
+    this.#recorded ??= Promise.withResolvers<void>()
     const { promise } = this.#recorded
     this.#schedule()
     return promise

@@ -2,13 +2,12 @@
  * Lets a manager's requests wait for a change of leader, members or connections. A request that arrives during an election can
  * then continue as soon as there is a leader, without polling.
  */
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { raceLasting } from '../../base/async/race-lasting.js'
 import type { ManagerOptions } from './options.js'
 
 export class ChangeNotifier {
   readonly #clock: ManagerOptions['clock']
-  #changed: Deferred<void> = deferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers<void>()
 
   constructor(clock: ManagerOptions['clock']) {
     this.#clock = clock
@@ -16,12 +15,12 @@ export class ChangeNotifier {
 
   notify(): void {
     this.#changed.resolve()
-    this.#changed = deferred()
+    this.#changed = Promise.withResolvers<void>()
   }
 
   /** Resolves at the next `notify`, after `waitMs`, or when `signal` aborts. */
   async waitForChange(waitMs: number, signal?: AbortSignal): Promise<void> {
-    const wait = deferred()
+    const wait = Promise.withResolvers<void>()
     const cancel = this.#clock.after(waitMs, () => wait.resolve())
     const onAbort = (): void => wait.resolve()
     signal?.addEventListener('abort', onAbort, { once: true })

@@ -4,7 +4,6 @@
  * connects those components, and starts and stops the controllers as leadership changes.
  */
 
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { levelOf } from '../../model/level.js'
@@ -97,7 +96,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   #hasFailed = false
   /** Nodes whose last link was refused or reset, which suggests a dead process. Passed to the dispatcher of each new term. */
   readonly #dead = new Set<string>()
-  readonly #failed: Deferred<unknown> = deferred<unknown>()
+  readonly #failed: PromiseWithResolvers<unknown> = Promise.withResolvers<unknown>()
   #managersCache: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
   #unsubscribes: (() => void)[] = []
   #stopWatchingNodes: () => void = () => undefined

@@ -14,8 +14,7 @@ import { nodeProblemId, type ProblemContext } from './problem-context.js'
 export type ProblemResolution = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }
 /** `cause` is the id of the problem that keeps skein from knowing. */
 export type ProblemOutcome =
-  | ProblemResolution
-  | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
+  ProblemResolution | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
 
 /**
  * Evaluates a problem that was listed but is no longer detected. It receives only the id and start time, because a new leader

@@ -8,7 +8,6 @@
  */
 
 import { assert } from '../../base/assert.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { raceLasting } from '../../base/async/race-lasting.js'
 import { type BackoffOptions, backoffMs } from '../../base/backoff.js'
 import { type Clock, earlier } from '../../base/clock.js'
@@ -74,8 +73,8 @@ export class Reconciler {
   /** Milliseconds this pass has held the thread, waiting not counted. */
   #workedMs = 0
   /** Set while sleeping or pausing. */
-  #sleep: { readonly done: Deferred<void>; readonly wakesOnChange: boolean } | undefined
-  readonly #stopping = deferred()
+  #sleep: { readonly done: PromiseWithResolvers<void>; readonly wakesOnChange: boolean } | undefined
+  readonly #stopping = Promise.withResolvers<void>()
   #ended: Promise<unknown> = Promise.resolve()
   /** A `clock.now()` time, set by the first pass. */
   #placementDelayedUntilMs: number | undefined
@@ -272,7 +271,7 @@ export class Reconciler {
 
   async #rest(delayMs: number, { wakesOnChange }: { readonly wakesOnChange: boolean }): Promise<void> {
     if (this.#isStopped) return
-    const done = deferred()
+    const done = Promise.withResolvers<void>()
     this.#sleep = { done, wakesOnChange }
     const cancel = this.#deps.clock.after(delayMs, () => done.resolve())
     await done.promise

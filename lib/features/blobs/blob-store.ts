@@ -189,7 +189,7 @@ async function append(dir: string, { part, offset, data }: Request<'append'>): P
 }
 
 async function writeAt(dir: string, handle: FileHandle, offset: number, data: Uint8Array): Promise<void> {
-  for (let at = 0; at < data.length; ) at += (await handle.write(data, at, data.length - at, offset + at)).bytesWritten
+  for (let at = 0; at < data.length;) at += (await handle.write(data, at, data.length - at, offset + at)).bytesWritten
   if (Math.floor((offset + data.length) / syncEveryBytes) === Math.floor(offset / syncEveryBytes)) return
   await handle.datasync()
   // Other writers may have taken the space that there was at the start.

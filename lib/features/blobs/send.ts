@@ -69,7 +69,7 @@ export async function sendBlobs(
     const { sizeBytes } = source
     // A small blob is usually new, so it is sent at once. For a large one, an empty write first asks where to resume.
     let length = sizeBytes <= pieceBytes ? sizeBytes : 0
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const beganMs = clock.now()
       const next = await write(call, source, offset, length)
       const isQuick = clock.now() - beganMs < writeMs

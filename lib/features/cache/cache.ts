@@ -152,7 +152,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
     deleteMany: async (keys, o) => (await sendEach('delete', keys, o)).filter(Boolean).length,
     async clear(input = '', o = undefined) {
       const [prefix, limits] = [scope + checkedKey('cache.clear', input), limitsOf('cache.clear', o)]
-      for (let hasMore = true; hasMore; ) hasMore = await send({ op: 'clear', prefix }, limits)
+      for (let hasMore = true; hasMore;) hasMore = await send({ op: 'clear', prefix }, limits)
     },
     keys: (input = '', o = undefined) => keys(input, copyInput(o)),
   }

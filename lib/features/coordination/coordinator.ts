@@ -6,8 +6,6 @@
 
 import { getEventListeners, setMaxListeners } from 'node:events'
 import { abortable, whenAborted } from '../../base/async/abort.js'
-import { anySignal } from '../../base/async/any-signal.js'
-import { deferred } from '../../base/async/deferred.js'
 import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -74,7 +72,7 @@ export class Coordinator {
   readonly #lockBodies = new HandlerGroup()
   readonly #workFinished = new AbortController()
   readonly #holdersStop: GracefulStop
-  readonly #hasStopped = deferred()
+  readonly #hasStopped = Promise.withResolvers<void>()
   #takesJobs = true
   #stopTimeoutMs: number | undefined
   #leadingTerm: number | undefined
@@ -313,7 +311,7 @@ export class Coordinator {
     const done = new AbortController()
     await Promise.race([
       response,
-      pause(this.#deps.clock, stopResponseTimeoutMs, anySignal([done.signal, quorumGone ?? done.signal])),
+      pause(this.#deps.clock, stopResponseTimeoutMs, AbortSignal.any([done.signal, quorumGone ?? done.signal])),
     ])
     done.abort()
   }

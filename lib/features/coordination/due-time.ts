@@ -11,7 +11,7 @@ export function latestTime({ expression, timezone }: Timetable, afterMs: number,
   let foundMs = dueAfter(afterMs)
   if (foundMs === undefined) return undefined
   // Scheduled times are whole seconds.
-  for (let limitMs = nowMs; limitMs - foundMs >= 1_000; ) {
+  for (let limitMs = nowMs; limitMs - foundMs >= 1_000;) {
     const middleMs: number = Math.floor((foundMs + limitMs) / 2)
     const laterMs = dueAfter(middleMs)
     if (laterMs === undefined) limitMs = middleMs

@@ -7,7 +7,6 @@
  */
 
 import { abortable, whenAborted } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { HandlerGroup, handlerStack } from '../../base/async/handler-group.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
@@ -47,7 +46,7 @@ export class DutyRunner {
   readonly #pool: LeasePool
   readonly #rejectionQueue: RejectionQueue
   readonly #locks: LockLosses
-  readonly #queued = deferred()
+  readonly #queued = Promise.withResolvers<void>()
   readonly #gracefulStop: GracefulStop
   /** Set while this process has the turn. */
   #turn: { readonly claim: OwnClaim; readonly over: Promise<void> } | undefined
@@ -145,7 +144,7 @@ export class DutyRunner {
       const error = isScheduled ? this.#locks.ofLockTakenSince(mark) : undefined
       return error === undefined ? 'returned' : { error }
     }
-    const settled = deferred()
+    const settled = Promise.withResolvers<void>()
     // The work may stop its own process before its first await.
     this.#settled = settled.promise
     const ended = this.handlers
@@ -211,7 +210,7 @@ export class DutyRunner {
     aborted: AbortSignal,
     expired: AbortSignal,
   ): Promise<WorkOutcome | 'stuck'> {
-    const result = deferred<WorkOutcome | 'stuck'>()
+    const result = Promise.withResolvers<WorkOutcome | 'stuck'>()
     void ended.then(result.resolve)
     const giveUp = (): void => result.resolve('stuck')
     const undo: (() => void)[] = []
@@ -267,7 +266,7 @@ export class DutyRunner {
       report?.('refused')
       throw error
     }
-    const [over, unlisten] = [deferred(), whenAborted(signal, () => claim.lost(signal.reason))]
+    const [over, unlisten] = [Promise.withResolvers<void>(), whenAborted(signal, () => claim.lost(signal.reason))]
     try {
       await claim.request({ ...wanted, ifFree: false })
       report?.('accepted')
@@ -304,7 +303,7 @@ export class DutyRunner {
  */
 export function holdForWork(work: (turn: Turn) => unknown): DutyOffer['hold'] {
   return async (runner, claim, { fence }) => {
-    const ended = deferred()
+    const ended = Promise.withResolvers<void>()
     // `yielding` aborts when the leader asks for a handover to balance the load, or when the claim ends.
     whenAborted(claim.yielding, () => {
       claim.lost(runner.reason('moves to a peer with fewer duties'))

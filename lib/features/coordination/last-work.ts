@@ -5,7 +5,6 @@
  * could ask. So the process marks a lease for as long as it has such a function. See `peer/stopping/keep-quorum.ts`.
  */
 import { abortable, whenAborted } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { HandlerGroup, handlerStack } from '../../base/async/handler-group.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
@@ -107,7 +106,7 @@ export class LastWork {
         const lease = await this.#pool.get(defaultTerms, this.#isNeeded)
         this.#lease = lease
         await lease.expectLastWork(signal.aborted ? 'running' : 'registered')
-        const ended = deferred()
+        const ended = Promise.withResolvers<void>()
         whenAborted(lease.signal, () => ended.resolve())
         await ended.promise
       } catch (error) {

@@ -3,7 +3,6 @@
  * singleton, cron job or leader callback). Its ticket is its id, and it lasts no longer than its lease.
  */
 
-import { deferred } from '../../base/async/deferred.js'
 import type { ClaimRequest } from '../../model/apps/lease.js'
 import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
 import type { ClaimListener, HeldLease } from './held-lease.js'
@@ -25,7 +24,7 @@ export class OwnClaim implements ClaimListener {
   /** Created on first use, because the holder of a lock is never asked to hand it over. */
   #yielding: AbortController | undefined
   #shouldYield = false
-  readonly #grant = deferred<ClaimGrant | undefined>()
+  readonly #grant = Promise.withResolvers<ClaimGrant | undefined>()
   #pending: Promise<'queued' | 'refused'> = Promise.resolve('refused')
   #released: Promise<void> | undefined
 

@@ -3,7 +3,6 @@
  * cluster's record of one lock request. It lasts no longer than the lease that the process keeps renewing.
  */
 import { whenAborted } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { HolderDeps } from './deps.js'
 import { settleMs } from './graceful-stop.js'
@@ -41,7 +40,7 @@ export class OwnLocks {
 
   /** Records a granted lock, and returns the abort signal that the app receives with it. */
   holds(name: string, claim: OwnClaim): AbortSignal {
-    const over = deferred()
+    const over = Promise.withResolvers<void>()
     this.#held.set(claim, { name, over: over.promise })
     claim.onOver = () => {
       this.#held.delete(claim)

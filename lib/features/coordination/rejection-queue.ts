@@ -3,7 +3,6 @@
  * attempt costs the managers a Raft log entry.
  */
 import { abortable } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import { pause } from '../../base/pause.js'
 import type { HolderDeps } from './deps.js'
@@ -26,7 +25,7 @@ export class RejectionQueue {
    */
   async enter(signal: AbortSignal): Promise<(outcome: 'accepted' | 'refused') => void> {
     const { clock, random } = this.#deps
-    const [before, settled] = [this.#last, deferred<'accepted' | 'refused' | 'withdrawn'>()]
+    const [before, settled] = [this.#last, Promise.withResolvers<'accepted' | 'refused' | 'withdrawn'>()]
     this.#last = before.then(async () => {
       const outcome = await settled.promise
       if (outcome !== 'withdrawn') this.#rejections = outcome === 'accepted' ? undefined : (this.#rejections ?? -1) + 1

@@ -106,7 +106,7 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
     }
     // An empty piece marks the end of the context.
     await call('builds.feed', { ...build, offset, data: new Uint8Array() }, step)
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const { lines, next, end } = await call('builds.read', { ...build, from }, step)
       const dropped = next - from - lines.length
       if (dropped > 0)

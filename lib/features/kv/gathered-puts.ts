@@ -28,7 +28,7 @@ export async function submitPuts(store: Store, puts: readonly Put[], context: Ca
     context.audit === undefined &&
     puts.every(([, key, value]) => key.length + value.length <= batchedPutBytesMax)
   const parts: Promise<readonly Settled[]>[] = []
-  for (let at = 0; at < puts.length; ) {
+  for (let at = 0; at < puts.length;) {
     const run = mayShare ? runAt(puts, at) : undefined
     parts.push(run ? submitRun(store, run, context) : Promise.allSettled([submitAlone(store, puts[at] as Put, context)]))
     at += run?.puts.length ?? 1

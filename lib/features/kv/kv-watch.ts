@@ -3,7 +3,6 @@
  * whenever the stream has delivered nothing for too long.
  */
 
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { settlesWithin } from '../../base/pause.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
@@ -24,7 +23,7 @@ export async function* watchKeys(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<KeyChange> {
   const left = new AbortController()
-  const changes = changesOf(caller, params, signal === undefined ? left.signal : anySignal([signal, left.signal]))
+  const changes = changesOf(caller, params, signal === undefined ? left.signal : AbortSignal.any([signal, left.signal]))
   let version = params.since ?? 0
   try {
     for (;;) {

@@ -25,7 +25,7 @@ export class CheckpointPieceWriter {
   }
 
   #write(bytes: Uint8Array): void {
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const at = this.sizeBytes % pieceBytes
       if (at === 0) this.#pieces.push(Buffer.allocUnsafe(pieceBytes))
       const part = bytes.subarray(from, from + pieceBytes - at)
@@ -41,7 +41,7 @@ export function* chunksOf(pieces: readonly Uint8Array[]): Generator<Buffer> {
   let [number, at] = [0, 0]
   const take = (count: number): Buffer => {
     const bytes = Buffer.alloc(count)
-    for (let filled = 0; filled < count; ) {
+    for (let filled = 0; filled < count;) {
       const piece = pieces[number] as Uint8Array
       const part = piece.subarray(at, at + count - filled)
       bytes.set(part, filled)

@@ -45,7 +45,7 @@ export class PurgeController {
   async #purge(namespace: NamespaceRef): Promise<void> {
     const { clock, logger } = this.#deps
     const { signal } = this.loop
-    for (let [waitMs, errors] = [0, 0]; this.#shouldContinue(namespace); ) {
+    for (let [waitMs, errors] = [0, 0]; this.#shouldContinue(namespace);) {
       await pause(clock, waitMs, signal)
       try {
         waitMs = await abortable(this.#step(namespace), signal, 'purge')

@@ -5,7 +5,6 @@
  * the leader can take jobs for it early.
  */
 import { whenAborted } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -60,7 +59,7 @@ export class WorkerSession {
    */
   readonly #hung = new Set<JobAttempt>()
   readonly #reports: Report[] = []
-  readonly #done = deferred()
+  readonly #done = Promise.withResolvers<void>()
   readonly #unlisten: () => void
   /**
    * The leader's notices of cancelled or replaced jobs, by job id. Each is `[id, turn, 'cancelled' | 'replaced']`. A notice can

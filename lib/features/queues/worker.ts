@@ -4,7 +4,6 @@
  * gracefully.
  */
 import { abortable, whenAborted } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { HandlerGroup } from '../../base/async/handler-group.js'
 import { backoffMs } from '../../base/backoff.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -109,7 +108,7 @@ export class JobWorker {
 
   async #run(): Promise<void> {
     const [{ deps, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const choice = this.#leaseSelector.next(deps.clock.now())
       try {
         const lease = await abortable(leaseOf(choice.terms, this.#isUsing), signal, 'lease')
@@ -141,7 +140,11 @@ export class JobWorker {
 
   /** Resolves when the worker needs another lease, or when this one has ended or the worker stops, and its attempts are over. */
   async #serve(lease: HeldLease, choice: ChosenLease): Promise<void> {
-    const [{ clock }, session, retired] = [this.#deps, new WorkerSession(this.#deps, lease, choice), deferred()]
+    const [{ clock }, session, retired] = [
+      this.#deps,
+      new WorkerSession(this.#deps, lease, choice),
+      Promise.withResolvers<void>(),
+    ]
     const retire = (): void => {
       session.retire()
       retired.resolve()

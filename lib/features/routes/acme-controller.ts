@@ -1,5 +1,4 @@
 import { abortable } from '../../base/async/abort.js'
-import { anySignal } from '../../base/async/any-signal.js'
 import { hourMs } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -217,7 +216,7 @@ export class AcmeController {
     const limitMs = orderMs + (isWildcard(host) ? dnsTimeoutMs + dnsWaitMs : 0)
     const overdue = new AbortController()
     const cancel = clock.after(limitMs, () => overdue.abort())
-    const signal = anySignal([overdue.signal, this.loop.signal])
+    const signal = AbortSignal.any([overdue.signal, this.loop.signal])
     const versions = this.#versionsOf(host)
     let notBeforeMs = 0
     const limited = (retryAfter: unknown): void => {

@@ -4,7 +4,6 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { anySignal } from '../../base/async/any-signal.js'
 import { Channel } from '../../base/async/channel.js'
 import { limitConcurrency } from '../../base/async/limit-concurrency.js'
 import { mergeSorted } from '../../base/async/merge-sorted.js'
@@ -66,7 +65,7 @@ async function* follow(
   options: LogOptions,
 ): AsyncGenerator<StackLogLine, void> {
   const over = new AbortController()
-  const signal = anySignal([over.signal, ...(options.signal ? [options.signal] : [])])
+  const signal = AbortSignal.any([over.signal, ...(options.signal ? [options.signal] : [])])
   setMaxListeners(0, signal) // each service adds a listener
   const lines = new Channel<StackLogLine>(waitingLinesMax, () => 1)
   const followers = new Map<string, ServiceLogFollower>()
@@ -119,7 +118,7 @@ class ServiceLogFollower {
   constructor(deps: LogDeps, options: LogOptions, lines: Channel<StackLogLine>, fail: (error: unknown) => void) {
     const { tail, since, signal } = options
     this.#deps = deps
-    this.#options = { ...options, signal: anySignal([this.#retired.signal, ...(signal ? [signal] : [])]) }
+    this.#options = { ...options, signal: AbortSignal.any([this.#retired.signal, ...(signal ? [signal] : [])]) }
     this.#lines = lines
     this.#fail = fail
     this.#position = new LogPosition({ ...(tail !== undefined && { tail }), ...(since && { sinceMs: since.getTime() }) })

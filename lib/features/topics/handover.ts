@@ -149,7 +149,7 @@ export class BacklogHandover<State extends Backlogs> {
 
   async #until(holds: () => boolean): Promise<boolean> {
     const { clock } = this.#deps
-    for (const endMs = clock.now() + keepMs; !holds() && clock.now() < endMs; ) await pause(clock, checkEveryMs)
+    for (const endMs = clock.now() + keepMs; !holds() && clock.now() < endMs;) await pause(clock, checkEveryMs)
     return holds()
   }
 }

@@ -1,4 +1,3 @@
-import { deferred } from '../../base/async/deferred.js'
 import { notifyListener } from '../../base/user-code.js'
 import { decode } from '../../base/wire/codec.js'
 import { messageBytesMax, type RelayedMessage, type TopicPosition } from '../../model/apps/topic.js'
@@ -16,9 +15,9 @@ export class Mailbox implements Subscription {
   readonly #options: SubscribeOptions
   readonly #onClose: () => void
   readonly #unread = new MessageBacklog<{ readonly data: Uint8Array }>()
-  readonly #ready = deferred()
+  readonly #ready = Promise.withResolvers<void>()
   readonly #abort = (): void => this.close()
-  #arrival = deferred()
+  #arrival = Promise.withResolvers<void>()
   /** Messages up to this position are older than the subscription. */
   #start: TopicPosition | undefined
   #end: { readonly error: unknown } | undefined
@@ -78,7 +77,7 @@ export class Mailbox implements Subscription {
 
   async *#read(): AsyncGenerator<unknown, void> {
     try {
-      for (let read = 0; this.#end === undefined; ) {
+      for (let read = 0; this.#end === undefined;) {
         // `gone` counts the messages that have left the buffer. If it has grown since the last read, an overflow has dropped
         // some.
         const hasOverflowed = this.#unread.gone > read
@@ -86,7 +85,7 @@ export class Mailbox implements Subscription {
         read = this.#unread.gone
         if (hasOverflowed || item === gap) notifyListener('onGap', this.#options.onGap?.bind(this.#options))
         if (item === undefined) {
-          this.#arrival = deferred()
+          this.#arrival = Promise.withResolvers<void>()
           await this.#arrival.promise
         } else if (item !== gap) yield decode(item.data, messageBytesMax)
       }

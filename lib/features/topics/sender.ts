@@ -1,6 +1,5 @@
 import { nanoid } from 'nanoid'
 import { abortable } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -14,7 +13,7 @@ const retryAdvice =
 
 interface Unsent extends SentMessage {
   readonly endMs: number
-  readonly sent: Deferred<void>
+  readonly sent: PromiseWithResolvers<void>
   /** The caller has stopped waiting. */
   isAbandoned: boolean
 }
@@ -44,7 +43,14 @@ export class TopicSender {
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'unsent messages' })
     }
     const [serial, endMs] = [this.#unsent.newest + 1, this.#clock.now() + deadlineMs]
-    const message: Unsent = { topic, data, serial, endMs, sent: deferred(), isAbandoned: signal?.aborted === true }
+    const message: Unsent = {
+      topic,
+      data,
+      serial,
+      endMs,
+      sent: Promise.withResolvers<void>(),
+      isAbandoned: signal?.aborted === true,
+    }
     this.#unsent.push(message)
     if (!this.#busy.has(this)) void this.#drain()
     const sent = signal === undefined ? message.sent.promise : abortable(message.sent.promise, signal, 'broadcast')

@@ -114,7 +114,7 @@ export async function evacuate(
 export async function awaitTransfer(calls: ClientCalls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
   const { clock } = calls
   const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
-  for (let [transfer, lastProgress] = [first, '']; ; ) {
+  for (let [transfer, lastProgress] = [first, '']; ;) {
     const { kind, from, to, phase, reason, failedTask } = transfer
     const name = shellName(transfer.volumes[0] ?? '')
     const what = `the ${kind} of ${name} from ${from} to ${to}`

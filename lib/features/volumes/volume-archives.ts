@@ -86,7 +86,7 @@ export function archivesOver(
       try {
         for await (const change of exported(name, await digestsOf(part), o)) {
           if (change.type === 'end') sizeBytes = change.totalBytes
-          for (let done = 0; change.type === 'data' && done < change.bytes.length; )
+          for (let done = 0; change.type === 'data' && done < change.bytes.length;)
             done += (await onDisk(part.write(change.bytes, done, change.bytes.length - done, change.at + done))).bytesWritten
         }
         await onDisk(part.truncate(sizeBytes).then(() => part.sync()))

@@ -5,10 +5,10 @@
  *
  * Only the CLI does this: the library must not change V8's flags in an app's process.
  */
-import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
+import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
-type Collection = PerformanceEntry & { readonly detail: NodeGCPerformanceDetail }
+type Collection = PerformanceEntry & { readonly detail: { readonly kind: number } }
 
 const frequentMs = 1_000
 /** A larger heap has enough headroom under V8's default rule, and tripling it would use too much memory. */

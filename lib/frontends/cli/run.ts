@@ -1,5 +1,4 @@
 import { CommanderError } from 'commander'
-import { deferred } from '../../base/async/deferred.js'
 import { allOptions } from './command.js'
 import type { CliDeps } from './deps.js'
 import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
@@ -11,7 +10,7 @@ import { buildProgram } from './program.js'
  * A second SIGINT or SIGTERM resolves at once, whatever the command still does.
  */
 export async function runCli(argv: readonly string[], deps: CliDeps): Promise<number> {
-  const forced = deferred<ExitCode>()
+  const forced = Promise.withResolvers<ExitCode>()
   /** Whether stdout is closed or unwritable. */
   let isUnread = false
   const removeSignalHandler = deps.onSignal((signal, count) => {

@@ -6,7 +6,6 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { deferred } from '../../base/async/deferred.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { codeOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pathArgument } from '../../base/text/command-text.js'
@@ -169,7 +168,7 @@ export class CliSession implements AsyncDisposable {
 
   /** Awaits the work. After an abort, rejects with the abort reason within `stopGraceMs`, even if the work ignores the signal. */
   async untilStopped<T>(work: Promise<T>): Promise<T> {
-    const stopped = deferred<never>()
+    const stopped = Promise.withResolvers<never>()
     const giveUpSoon = (): void =>
       void this.deps.clock.after(stopGraceMs, () => {
         if (this.#repair === undefined) stopped.reject(this.signal.reason)
@@ -185,7 +184,7 @@ export class CliSession implements AsyncDisposable {
 
   /** Marks work that must not be left half done, until the returned function is called. Only a second signal ends the command before. */
   beginRepair(): () => void {
-    const repair = deferred<void>()
+    const repair = Promise.withResolvers<void>()
     this.#repair = repair.promise
     return () => {
       this.#repair = undefined

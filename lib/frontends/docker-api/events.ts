@@ -3,7 +3,6 @@
  * Live events for secrets and configs come from following the history instead.
  */
 import { PassThrough, Readable } from 'node:stream'
-import { anySignal } from '../../base/async/any-signal.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -82,7 +81,7 @@ async function openEvents(deps: DockerApiDeps, { query, signal, call }: ApiReque
     if (leftMs <= 0) return
     const late = new AbortController()
     if (leftMs <= timerMaxMs) void pause(clock, leftMs, signal).then(() => late.abort())
-    const over = anySignal([signal, late.signal])
+    const over = AbortSignal.any([signal, late.signal])
     for await (const event of merged([watched(over), ...(wants('secret', 'config') ? [ofPayloads(over)] : [])]))
       if (event.at >= (since ?? 0) && isWanted(event, filters)) yield eventLine(event)
   }

@@ -48,7 +48,7 @@ function routesOf(
 
   async function withData(configs: readonly Payload[], call: Call): Promise<readonly Payload[]> {
     const full: Payload[] = []
-    for (let size = 0; full.length < configs.length && size < listedBytesMax; ) {
+    for (let size = 0; full.length < configs.length && size < listedBytesMax;) {
       const batch = configs.slice(full.length, full.length + readsAtOnce).map((config) =>
         cluster.configs.get(config.id, call).catch((error: unknown): Payload => {
           if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return config // removed since the list

@@ -167,6 +167,7 @@ function forward(target: string, destination: string, ssh: SshOptions): { stream
   child.on('error', (error) => (output += String(codeOf(error))))
   process.on('exit', kill)
   const closed = new Promise((resolve) => child.on('close', resolve)).then(() => process.off('exit', kill))
+  // @ts-expect-error Node documents a pair of its own streams, but its types accept only a pair of web streams.
   const stream = Duplex.from({ readable: child.stdout, writable: child.stdin })
   stream.on('error', () => undefined).once('close', kill) // the link sees the close
   const ended = new Promise((resolve) => stream.once('close', resolve))

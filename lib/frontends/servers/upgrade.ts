@@ -266,7 +266,7 @@ async function backUp(client: Client, o: UpgradeOptions): Promise<void> {
 
 async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], o: UpgradeOptions) {
   const services = async () => (await client.namespace(allNamespaces).services.list()).items
-  for (let left = due; left.length > 0; ) {
+  for (let left = due; left.length > 0;) {
     // The leader may have changed since the plan.
     const [job, ...rest] = inUpgradeOrder(left, (await client.nodes.list()).items) as [Job, ...Job[]]
     const { info, running, folder } = job

@@ -101,16 +101,7 @@ export interface SimPlan {
 export type Work = 'propose' | 'membership' | 'transfer' | 'read' | 'snapshot' | 'campaign' | 'forget-leader' | 'lease-read'
 /** A fault that a simulation injects or heals. */
 export type Trouble =
-  | 'split'
-  | 'one-way'
-  | 'isolate'
-  | 'heal'
-  | 'crash'
-  | 'crash-leader'
-  | 'crash-all'
-  | 'pause'
-  | 'clog'
-  | 'reset'
+  'split' | 'one-way' | 'isolate' | 'heal' | 'crash' | 'crash-leader' | 'crash-all' | 'pause' | 'clog' | 'reset'
 
 /** How the simulated network loses, duplicates and delays messages. */
 export interface NetworkPlan {

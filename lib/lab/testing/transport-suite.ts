@@ -4,7 +4,6 @@
  * connection ended or failed, such as `closed`, `reset` or `refused`.
  */
 
-import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type Connection, type ConnectionEnd, evidenceOf, type Transport } from '../../overlay/transport/index.js'
@@ -185,14 +184,14 @@ interface Pair {
 }
 
 async function connect(client: Transport, server: Transport, listenAddress: string): Promise<Pair> {
-  let next = deferred<Connection>()
+  let next = Promise.withResolvers<Connection>()
   const authority = await TestAuthority.make()
   const credentials = authority.credentials('worker', 'diallingnode')
   const accepting = authority.credentials('manager', 'acceptingone')
   const listener = await server.listen(listenAddress, accepting, (connection) => next.resolve(connection))
   const nextAccepted = async (): Promise<Connection> => {
     const connection = await next.promise
-    next = deferred()
+    next = Promise.withResolvers()
     return connection
   }
   const dialled = new Recorder(await client.dial(listener.address, credentials, neverAborted))
@@ -216,7 +215,7 @@ class Recorder {
 
   constructor(connection: Connection) {
     this.connection = connection
-    const end = deferred<ConnectionEnd>()
+    const end = Promise.withResolvers<ConnectionEnd>()
     this.ended = end.promise
     connection.open({
       message: (bytes) => {

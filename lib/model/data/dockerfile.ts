@@ -107,7 +107,7 @@ function directivesOf(lines: readonly string[]): ReadonlyMap<string, string> {
 
 function instructionsOf(lines: readonly string[], continuation: string): readonly DockerfileInstruction[] {
   const instructions: DockerfileInstruction[] = []
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const line = at + 1
     let text = ''
     while (at < lines.length) {

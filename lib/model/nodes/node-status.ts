@@ -6,8 +6,7 @@ import { parseNodeText } from '../legacy-text/nodes.js'
 import { describeNodeReason, type NodeReason, readNodeReason } from '../reasons/node.js'
 
 type NodeWithReason =
-  | { readonly message: string }
-  | { readonly state?: string; readonly why: string; readonly reason?: NodeReason }
+  { readonly message: string } | { readonly state?: string; readonly why: string; readonly reason?: NodeReason }
 
 export function nodeReason(node: NodeWithReason): NodeReason {
   if ('message' in node) return parseNodeText(node.message)

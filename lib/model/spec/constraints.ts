@@ -16,8 +16,7 @@ export interface Constraint {
 
 /** A node property that a constraint or spread preference can refer to. */
 export type ConstraintAttribute =
-  | { readonly name: 'id' | 'hostname' | 'name' | 'role' | 'os' | 'arch' }
-  | { readonly name: 'label'; readonly label: string }
+  { readonly name: 'id' | 'hostname' | 'name' | 'role' | 'os' | 'arch' } | { readonly name: 'label'; readonly label: string }
 
 const keyForm = /^[a-z_][a-z0-9\-_.]+$/i
 const valueForm = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i

@@ -61,7 +61,7 @@ export class MigrationOrder {
     const [actions, awaited] = [[] as ReleaseAction[], new Set<string>()]
     const pending = (name: string) => [...this.#blockersOf(name)].filter((each) => !awaited.has(each))
     // Each round writes the services that nothing blocks any more, and then waits for the next migrations.
-    for (let left = [...writes.keys(), ...later]; ; ) {
+    for (let left = [...writes.keys(), ...later]; ;) {
       const due = left.filter((name) => pending(name).length === 0)
       actions.push(...due.flatMap((name) => writes.get(name) ?? []))
       left = left.filter((name) => !due.includes(name))

@@ -8,7 +8,7 @@ export function removalWaves<Each extends { readonly spec: ServiceSpec }>(
   services: readonly Each[],
 ): readonly (readonly Each[])[] {
   const waves: (readonly Each[])[] = []
-  for (let left = services; left.length > 0; ) {
+  for (let left = services; left.length > 0;) {
     const needed = new Set(left.flatMap(({ spec }) => dependenciesOf(spec)))
     const free = left.filter(({ spec }) => !needed.has(spec.name))
     // Two concurrent writes can close a cycle, which has no order.

@@ -38,9 +38,7 @@ const summaryHeadBytes = 32
 
 /** Which owners a digest covers: all that the sender knows, those listed, or those in some hash buckets. */
 export type DigestRange =
-  | { readonly of: 'all' }
-  | { readonly of: 'listed' }
-  | { readonly of: 'buckets'; readonly buckets: readonly number[] }
+  { readonly of: 'all' } | { readonly of: 'listed' } | { readonly of: 'buckets'; readonly buckets: readonly number[] }
 
 export interface OwnerSummary extends KeyspaceSummary {
   readonly owner: string

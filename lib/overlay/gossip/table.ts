@@ -2,7 +2,6 @@
  * The typed API for reading, writing and watching one table that is replicated by gossip. The rows of a node that has failed or
  * left are hidden.
  */
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Reader } from '../../base/wire/decode.js'
 import { decode, encode, read } from '../../base/wire/index.js'
@@ -41,7 +40,7 @@ export interface TableDeps {
  */
 class PendingChanges {
   readonly #changes = new Map<string, RowChange>()
-  #woken: Deferred<void> = deferred()
+  #woken: PromiseWithResolvers<void> = Promise.withResolvers<void>()
 
   add(change: RowChange): void {
     const name = `${change.owner}\0${change.key}`
@@ -64,7 +63,7 @@ class PendingChanges {
 
   async wait(): Promise<void> {
     await this.#woken.promise
-    this.#woken = deferred()
+    this.#woken = Promise.withResolvers<void>()
   }
 }
 

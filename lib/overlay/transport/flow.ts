@@ -1,5 +1,4 @@
 /** Credit-based flow control for the streams of RPC calls between peers. */
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 
 /**
  * The flow-control window: bytes of a stream in flight or unread. A sender may start an item while any credit is left, so a slow
@@ -21,7 +20,7 @@ export class StreamReader {
   #takenBytes = 0
   /** Set once the stream has ended, with the error if it failed. */
   #end: { readonly error?: unknown } | undefined
-  #waiting: Deferred<Taken> | undefined
+  #waiting: PromiseWithResolvers<Taken> | undefined
 
   constructor(grant: (bytes: number) => void) {
     this.#grant = grant
@@ -70,7 +69,7 @@ export class StreamReader {
       this.#took(item.sizeBytes)
       return Promise.resolve({ done: false, value: item.value })
     }
-    this.#waiting = deferred<Taken>()
+    this.#waiting = Promise.withResolvers<Taken>()
     const { promise } = this.#waiting
     this.#wakeAtEnd()
     return promise
@@ -97,7 +96,7 @@ export class StreamReader {
 /** The writing end of a stream. Tracks the credit that the reader has granted. */
 export class StreamWriter {
   #creditBytes = windowBytes
-  #waiting: Deferred<void> | undefined
+  #waiting: PromiseWithResolvers<void> | undefined
 
   spend(sizeBytes: number): void {
     this.#creditBytes -= sizeBytes
@@ -111,7 +110,7 @@ export class StreamWriter {
   /** Resolves when an item may be sent, or after `release`; one writer at a time. */
   ready(): Promise<void> {
     if (this.#creditBytes > 0) return Promise.resolve()
-    this.#waiting ??= deferred()
+    this.#waiting ??= Promise.withResolvers<void>()
     return this.#waiting.promise
   }
 

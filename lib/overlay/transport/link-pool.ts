@@ -5,7 +5,6 @@
  */
 import { randomBytes } from 'node:crypto'
 import debug from 'debug'
-import { deferred } from '../../base/async/deferred.js'
 import { SharedIntervals } from '../../base/async/shared-intervals.js'
 import type { SkeinError } from '../../base/errors.js'
 import type { MessageChannel, RaftLane } from '../../base/wire/index.js'
@@ -60,7 +59,7 @@ export class LinkPool implements AsyncDisposable {
   /** Probes links that seem stuck in TCP's retransmission backoff, and replaces them. */
   readonly #stuck: StuckLinks
   readonly #listeners = new Map<MessageChannel, MessageListener>()
-  readonly #ended = deferred<unknown>()
+  readonly #ended = Promise.withResolvers<unknown>()
   #listener: Listener | undefined
   #stopping = false
   #stopped: Promise<void> | undefined
@@ -397,7 +396,7 @@ export class LinkPool implements AsyncDisposable {
 
   /** Runs the handshake on a connection and adds the link to the pool. */
   #handshake(connection: Connection, side: LinkSide, purpose: LinkPurpose = 'all', expectedNode?: string): Promise<Link> {
-    const { promise, resolve, reject } = deferred<Link>()
+    const { promise, resolve, reject } = Promise.withResolvers<Link>()
     const events: LinkEvents = {
       up: (link) => {
         this.#incomingHandshakes.delete(link)

@@ -3,7 +3,6 @@
  * the number of calls are limited, because the node may never return.
  */
 import { abortable } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { stallTolerantTimeout } from './lateness.js'
 import type { Link } from './link.js'
@@ -14,7 +13,7 @@ const waitersMax = 1024
 
 export class LinkWaiters {
   readonly #clock: ResolvedLinkOptions['clock']
-  readonly #waiting = new Map<string, Set<Deferred<Link>>>()
+  readonly #waiting = new Map<string, Set<PromiseWithResolvers<Link>>>()
 
   constructor(clock: ResolvedLinkOptions['clock']) {
     this.#clock = clock
@@ -24,7 +23,7 @@ export class LinkWaiters {
     const waiters = this.#waiting.get(node) ?? new Set()
     if (waiters.size >= waitersMax)
       throw new SkeinError('ERR_SKEIN_BUSY', `${waitersMax} calls wait for a connection to ${node}`, { limit: 'waiting calls' })
-    const waiter = deferred<Link>()
+    const waiter = Promise.withResolvers<Link>()
     waiters.add(waiter)
     this.#waiting.set(node, waiters)
     const cancel = stallTolerantTimeout(this.#clock, deadlineMs, () => waiter.reject(noLinkTo(node)))

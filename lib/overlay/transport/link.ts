@@ -4,7 +4,6 @@
  * that connected. A newcomer is a joining peer or client without a certificate.
  */
 import { SkeinBug } from '../../base/assert.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { SharedIntervals } from '../../base/async/shared-intervals.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { badFrame } from '../../base/wire/frame.js'
@@ -92,7 +91,7 @@ export class Link implements RpcLink {
   readonly #outbox: LinkOutbox
   readonly #assembler = new FrameAssembler()
   readonly #rpc: Rpc
-  readonly #ended = deferred<ConnectionEnd>()
+  readonly #ended = Promise.withResolvers<ConnectionEnd>()
   #state: 'shaking' | 'up' | 'down' = 'shaking'
   #established: EstablishedHandshake | undefined
   #lastReceivedMs: number
@@ -106,7 +105,7 @@ export class Link implements RpcLink {
   #lastProbe = 0
   #ackedProbe = 0
   /** Resolved by the response to the latest probe. */
-  #probeResponse: Deferred<void> | undefined
+  #probeResponse: PromiseWithResolvers<void> | undefined
   #cancelTimer: () => void = () => undefined
 
   constructor(deps: LinkDeps) {
@@ -380,7 +379,7 @@ export class Link implements RpcLink {
   /** Sends a probe and resolves when the other end responds. */
   awaitProbe(): Promise<void> {
     this.probe()
-    this.#probeResponse ??= deferred()
+    this.#probeResponse ??= Promise.withResolvers<void>()
     return this.#probeResponse.promise
   }
 

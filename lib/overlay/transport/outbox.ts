@@ -4,7 +4,6 @@
  * window with marks that the receiver acknowledges.
  */
 import { BoundedQueue } from '../../base/async/bounded-queue.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { channels, framePayloadMaxBytes, framePieceMinBytes, framesOf, type LinkChannel } from '../../base/wire/index.js'
 import { CongestionWindow } from './congestion-window.js'
@@ -69,7 +68,7 @@ export class LinkOutbox {
   readonly #window = new CongestionWindow()
   readonly #appends = new Queue()
   readonly #ordered = new Queue()
-  #capacityFreed: Deferred<void> | undefined
+  #capacityFreed: PromiseWithResolvers<void> | undefined
   /** Total bytes handed to the connection. */
   #writtenBytes = 0
   /** The end offsets, in `#writtenBytes`, of control replies that may still be buffered. */
@@ -169,7 +168,7 @@ export class LinkOutbox {
   /** Resolves when there is capacity. All waiters wake together, so each must check `hasCapacity` again. */
   awaitCapacity(): Promise<void> {
     if (this.hasCapacity) return Promise.resolve()
-    this.#capacityFreed ??= deferred<void>()
+    this.#capacityFreed ??= Promise.withResolvers<void>()
     return this.#capacityFreed.promise
   }
 

@@ -5,7 +5,6 @@
  * API. The "values" of a message are its decoded MessagePack items, whose number is limited to bound time and memory.
  */
 import { SkeinBug, unreachable } from '../../base/assert.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { badMessage, countValues } from '../../base/wire/index.js'
@@ -102,7 +101,7 @@ interface Outgoing {
   readonly channel: CallChannel
   readonly itemValuesMax: number
   /** Settles a `call` or `up`. A `stream` reports its outcome through its inlet. */
-  readonly result: Deferred<unknown>
+  readonly result: PromiseWithResolvers<unknown>
   readonly inlet: StreamReader | undefined
   readonly outlet: StreamWriter | undefined
   /** Stops timers and listeners. */
@@ -346,7 +345,7 @@ export class Rpc {
       lane,
       channel,
       itemValuesMax,
-      result: deferred<unknown>(),
+      result: Promise.withResolvers<unknown>(),
       inlet: mode === 'stream' ? new StreamReader((grantedBytes) => this.#grant(id, grantedBytes)) : undefined,
       outlet: mode === 'up' ? new StreamWriter() : undefined,
       release: () => {

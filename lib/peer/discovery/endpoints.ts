@@ -6,8 +6,6 @@
 
 import type { Agent } from 'node:http'
 import { assert } from '../../base/assert.js'
-import { anySignal } from '../../base/async/any-signal.js'
-import { deferred } from '../../base/async/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
 import { rejectUnknownOptions } from '../../model/options.js'
 import type { CatalogTask } from '../../model/traffic/catalog.js'
@@ -104,11 +102,11 @@ export class PeerEndpoints implements Endpoints {
   }
 
   async *watchAmong(filter: Filter, signal: AbortSignal | undefined): AsyncGenerator<readonly EndpointChange[], void> {
-    const over = signal === undefined ? this.#stopping.signal : anySignal([signal, this.#stopping.signal])
+    const over = signal === undefined ? this.#stopping.signal : AbortSignal.any([signal, this.#stopping.signal])
     const reported = new Map<string, Endpoint>()
     // While a task fails its probes, its eligibility depends on the other tasks, so all endpoints are compared.
     let failingCount = 0
-    let woken = deferred()
+    let woken = Promise.withResolvers<void>()
     const wake = (): void => woken.resolve()
     // Tasks that may have changed since the last yield.
     let changed: Map<string, EndpointRowRef> | 'all' = 'all'
@@ -134,7 +132,7 @@ export class PeerEndpoints implements Endpoints {
     over.addEventListener('abort', wake, { once: true })
     try {
       while (!over.aborted) {
-        woken = deferred()
+        woken = Promise.withResolvers<void>()
         const changes = this.#changesOf(failingCount > 0 ? 'all' : changed, reported, filter)
         for (const { prev, next } of changes) failingCount += (next?.failing ? 1 : 0) - (prev?.failing ? 1 : 0)
         changed = new Map()

@@ -5,7 +5,6 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import { type Clock, dayMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -105,9 +104,9 @@ export class Bootstrap {
   #isOver = false
   /** Collects the reasons why the bootstrap has not finished, for log lines and errors. */
   readonly #blockers: FoundingBlockers
-  readonly #end: Deferred<PaxosDecision<Uint8Array>> = deferred<PaxosDecision<Uint8Array>>()
+  readonly #end: PromiseWithResolvers<PaxosDecision<Uint8Array>> = Promise.withResolvers<PaxosDecision<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
-  #nextRound: Deferred<void> = deferred()
+  #nextRound: PromiseWithResolvers<void> = Promise.withResolvers<void>()
 
   constructor(deps: BootstrapDeps) {
     const { token, self, expect, random, clock, transport, memory } = deps
@@ -175,7 +174,7 @@ export class Bootstrap {
             )
         this.#carryOut(this.#core.tick(clock.now(), this.#mayBootstrap))
         this.#endIfHopeless()
-        this.#nextRound = deferred()
+        this.#nextRound = Promise.withResolvers<void>()
         const cancel = clock.after(backoffMs(round, { firstMs: roundMinMs, maxMs: roundMaxMs }, random), this.#nextRound.resolve)
         if (!this.#isOver) await this.#nextRound.promise
         cancel()

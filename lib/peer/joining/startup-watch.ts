@@ -1,6 +1,5 @@
 /** Detects that the cluster no longer accepts this peer, and logs what a slow start is waiting for. */
 
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -35,7 +34,7 @@ const newWorkerMs = 60_000
 
 export class StartupWatch {
   readonly #deps: StartupWatchDeps
-  readonly #fatalError = deferred<unknown>()
+  readonly #fatalError = Promise.withResolvers<unknown>()
   #failure: { readonly error: unknown } | undefined
   /** Nodes that do not know the root CA of this peer's certificate. */
   readonly #nodesRejectingRoot = new Set<string>()
@@ -134,7 +133,7 @@ export class StartupWatch {
    */
   async waitFor(what: string, done: Promise<void>, progress?: () => string | undefined): Promise<void> {
     const { stopping } = this.#deps
-    const stopped = deferred<never>()
+    const stopped = Promise.withResolvers<never>()
     const onAbort = (): void =>
       stopped.reject(this.#failure?.error ?? new SkeinError('ERR_SKEIN_STOPPED', `stopped before ${what}`, { what }))
     stopping.addEventListener('abort', onAbort, { once: true })

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -270,13 +269,13 @@ export class KeyMaintenance {
       // The only manager is about to elect itself.
       const waiting = new AbortController()
       const cancel = clock.after(renewTimeoutMs, () => waiting.abort())
-      await waitUntilLeader(manager, anySignal([signal, waiting.signal])).finally(cancel)
+      await waitUntilLeader(manager, AbortSignal.any([signal, waiting.signal])).finally(cancel)
       if (manager.leading) return await callSelf(manager)
     }
     if (addresses.length === 0) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no other manager is known', { address: 'none' })
     const over = new AbortController()
     const options = { pool, addresses, clock, random, node: id, what: 'renew', timeoutMs: renewTimeoutMs }
-    const requestSignal = anySignal([signal, over.signal])
+    const requestSignal = AbortSignal.any([signal, over.signal])
     // If this manager becomes the leader, stop asking the others and renew locally.
     if (manager !== undefined) void waitUntilLeader(manager, requestSignal).then(() => over.abort())
     try {

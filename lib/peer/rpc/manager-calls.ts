@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot'
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { ManagerOptions } from '../../control/manager/index.js'
@@ -91,7 +90,7 @@ export async function waitForLink(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   if (pool.link(node) !== undefined) return
-  const over = deferred()
+  const over = Promise.withResolvers<void>()
   const undo = [
     clock.after(linkWithinMs, over.resolve),
     pool.observe((event) => {

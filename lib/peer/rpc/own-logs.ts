@@ -3,7 +3,6 @@
  * the output of its own tasks, with a notice that the log is incomplete.
  */
 
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -61,7 +60,7 @@ export function withOwnLogs(deps: OwnLogsDeps): ControlCaller {
 
 async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
   const scope = request.access || request.untilJobEnds ? undefined : scopeOf(deps, request, head?.namespace)
-  const reading = scope && { ...deps, scope, signal: anySignal([deps.stopping, ...(signal ? [signal] : [])]) }
+  const reading = scope && { ...deps, scope, signal: AbortSignal.any([deps.stopping, ...(signal ? [signal] : [])]) }
   if (reading !== undefined && request.follow) return yield* followLog(reading, request, head)
   let hasBegun = false
   try {
@@ -94,7 +93,7 @@ async function* followLog(reading: ReadContext, request: LogRequest, head: Strea
     const lost = new AbortController()
     const cancel = clock.every(dialMs, () => void isDisconnected(reading).then((isLost) => isLost && lost.abort()))
     try {
-      for await (const line of relay.stream('logs', request, anySignal([signal, lost.signal]), head))
+      for await (const line of relay.stream('logs', request, AbortSignal.any([signal, lost.signal]), head))
         if (line.notice || position.isNew(line)) yield line
     } finally {
       cancel()
@@ -129,7 +128,7 @@ async function* withoutManager(
   yield noticeLine('unanswered', '', `no manager responds, so these are only the lines that ${reading.self().name} holds`)
   if (!request.follow) return request
   const sinceMs = Math.max(request.sinceMs ?? 0, first.beganMs)
-  for (let lastMs = first.beganMs; await isDisconnected(reading); ) {
+  for (let lastMs = first.beganMs; await isDisconnected(reading);) {
     await pause(clock, retryMs, signal)
     if (signal.aborted) break
     const next = await read(reading, { ...untailed, sinceMs: Math.max(sinceMs, lastMs - overlapMs) })

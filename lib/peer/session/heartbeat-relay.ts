@@ -4,7 +4,6 @@
  */
 import * as v from 'valibot'
 import { SkeinBug } from '../../base/assert.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { errorFromWire, errorToWire, type LinkPool } from '../../overlay/transport/index.js'
@@ -25,7 +24,7 @@ interface Beat {
   readonly heardMs: number
   /** The worker's report of how reliably it has been able to observe its tasks. */
   readonly observation: ObservationReport | undefined
-  readonly response: Deferred<RelayedResponse>
+  readonly response: PromiseWithResolvers<RelayedResponse>
 }
 
 interface HeartbeatBatch {
@@ -72,7 +71,7 @@ export class HeartbeatRelay {
   /** Resolves with what the leader answers. @throws as `SessionApi.beat` and `LinkPool.call` */
   async beat(leader: string, node: string, session: string, observation?: ObservationReport): Promise<RelayedResponse> {
     const gathered = this.#batches.get(leader) ?? this.#startBatch(leader)
-    const response = deferred<RelayedResponse>()
+    const response = Promise.withResolvers<RelayedResponse>()
     gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, response })
     // Each gap lists tasks that the worker could not observe. Send it at once, because many such lists could exceed the message
     // size limit.

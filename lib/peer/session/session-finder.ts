@@ -3,7 +3,6 @@
  * which it receives them and sends heartbeats and task reports.
  */
 import { createHash } from 'node:crypto'
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -376,7 +375,7 @@ export class SessionFinder {
   async *#assignments(way: SessionRoute, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     for (;;) {
       const { manager, moved } = way
-      const leg = anySignal([signal, moved.signal])
+      const leg = AbortSignal.any([signal, moved.signal])
       try {
         // Without `takesPieces`, a manager of 0.10.0 sends each assignment as one message.
         const params = { session, takesPieces: true }

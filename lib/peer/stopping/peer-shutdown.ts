@@ -3,7 +3,6 @@
  * the order of the steps. The next start undoes a drain.
  */
 
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { copyInput } from '../../base/copy.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
@@ -43,7 +42,7 @@ export class PeerShutdown {
   readonly #deps: ShutdownDeps
   /** Aborts during a stop, once too few managers remain to commit anything. */
   readonly #quorumGone = new AbortController()
-  readonly #ended: Deferred<unknown> = deferred<unknown>()
+  readonly #ended: PromiseWithResolvers<unknown> = Promise.withResolvers<unknown>()
   #isUnableToWrite = false
   #stopped: Promise<void> | undefined
   /** When the stop began, and when its `timeoutMs` is over. */

@@ -2,7 +2,6 @@
  * Keeps a hung disk from blocking a peer's stop, so that its tasks still move to other nodes. The process itself has to wait for
  * the disk: not even SIGKILL ends a thread that is in an uninterruptible write.
  */
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 
@@ -24,7 +23,7 @@ export class StalledSteps {
   /** Waits for a step of the stop. If the disk is stalled, the step continues in the background. */
   async wait(step: Promise<void> | undefined): Promise<void> {
     if (step === undefined) return
-    const stalled = deferred()
+    const stalled = Promise.withResolvers<void>()
     const cancel = this.#clock.every(stepMs, () => {
       if (!this.#isStalled()) return
       if (this.#background.length === 0)

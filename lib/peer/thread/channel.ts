@@ -5,7 +5,6 @@
 
 import type { MessagePort } from 'node:worker_threads'
 import { whenAborted } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { realTimers } from '../../base/timers.js'
 import { type ByteCounter, packError, packThreadValue, unpackThreadValue } from './values.js'
 
@@ -25,7 +24,7 @@ const batchMax = 256
 export class ThreadChannel<Own, Other extends Methods<Other>> {
   readonly #port: MessagePort
   readonly #methods: Record<string, (argument: unknown, signal?: AbortSignal) => unknown> = {}
-  readonly #pending = new Map<number, Deferred<unknown>>()
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>()
   readonly #serving = new Map<number, AbortController>()
   #batch: Message[] = []
   #lastId = 0
@@ -58,7 +57,7 @@ export class ThreadChannel<Own, Other extends Methods<Other>> {
     counter?: ByteCounter,
   ): Promise<CallResult<Other[M]>> {
     if (this.#closed !== undefined) throw this.#closed
-    const [id, response] = [++this.#lastId, deferred<unknown>()]
+    const [id, response] = [++this.#lastId, Promise.withResolvers<unknown>()]
     this.#send([
       'call',
       id,

@@ -2,7 +2,6 @@
  * Runs the real peer inside the worker thread (`thread: true`), and serves its methods, properties and events to the stand-in
  * that the app holds (`threaded-peer.ts`). The app "hangs" once its event loop has been blocked for `hangMs`.
  */
-import { deferred } from '../../base/async/deferred.js'
 import type { LeaseHolders } from '../client/app-side.js'
 import type { ApiDeps } from '../client/namespace-apis.js'
 import { startPeer } from '../peer.js'
@@ -83,7 +82,7 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
 
   /** Waits for the app's work, unless the app hangs. */
   #unlessHung<T>(work: Promise<T>): Promise<T | undefined> {
-    const hung = deferred<undefined>()
+    const hung = Promise.withResolvers<undefined>()
     this.#host.hangObservers.add(() => hung.resolve(undefined))
     if (this.#host.hangReason !== undefined) hung.resolve(undefined)
     return Promise.race([work, hung.promise])

@@ -1,6 +1,5 @@
 /** Runs in the app with `thread: true`, and forwards its control API calls and streams to the worker thread that runs skein. */
 import { whenAborted } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { type ControlCaller, traitsOf, unknownOutcome } from '../../protocol/contract/control.js'
 import type { ApiDeps } from '../client/namespace-apis.js'
@@ -66,10 +65,10 @@ export class RemoteCaller implements ControlCaller {
     open: (id: number, signal: AbortSignal) => Promise<void>,
   ): AsyncGenerator<Item, void> {
     const [id, over] = [this.#thread.nextId(), new AbortController()]
-    const waiting: { readonly value: unknown; readonly taken: Deferred<void> }[] = []
-    let [woken, isOver] = [deferred(), false]
+    const waiting: { readonly value: unknown; readonly taken: PromiseWithResolvers<void> }[] = []
+    let [woken, isOver] = [Promise.withResolvers<void>(), false]
     this.#readers.set(id, async (value) => {
-      const taken = deferred()
+      const taken = Promise.withResolvers<void>()
       waiting.push({ value, taken })
       woken.resolve()
       if (!over.signal.aborted) await taken.promise
@@ -87,7 +86,7 @@ export class RemoteCaller implements ControlCaller {
     })
     try {
       while (!over.signal.aborted && (waiting.length > 0 || !isOver)) {
-        woken = deferred()
+        woken = Promise.withResolvers<void>()
         const next = waiting.shift()
         next?.taken.resolve()
         if (next === undefined) await woken.promise

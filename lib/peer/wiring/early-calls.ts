@@ -3,7 +3,6 @@
  * manager responds, such a call would retry until its deadline and a watch for ever. This file hands them to the local manager.
  */
 import { once, setMaxListeners } from 'node:events'
-import { anySignal } from '../../base/async/any-signal.js'
 import { SkeinError } from '../../base/errors.js'
 import { isInconclusive } from '../../control/client/connection/link-caller.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
@@ -87,5 +86,5 @@ async function delayIfFromManager({ identity }: Context, opened: AbortSignal): P
 }
 
 function withAbortSignal({ identity, link, binding, deadlineMs, chunks, signal }: Context, end: AbortSignal): Context {
-  return { identity, link, binding, deadlineMs, chunks, signal: anySignal([signal, end]) }
+  return { identity, link, binding, deadlineMs, chunks, signal: AbortSignal.any([signal, end]) }
 }

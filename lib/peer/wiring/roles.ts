@@ -4,7 +4,6 @@
  */
 
 import { join } from 'node:path'
-import { deferred } from '../../base/async/deferred.js'
 import { systemHeap } from '../../base/heap.js'
 import { isReplaced } from '../../base/installation.js'
 import { systemRandom } from '../../base/system.js'
@@ -142,7 +141,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     managers: () => peer.managerAddresses(),
   })
   peer.finder = finder
-  const registered = deferred()
+  const registered = Promise.withResolvers<void>()
   const blobs = taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theBlobStore())
   const scratchDir = (): Promise<string> => peer.theBlobStore().scratchDir()
   // Give each driver that stores images and volumes its callbacks into the cluster.

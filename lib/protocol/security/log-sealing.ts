@@ -90,7 +90,7 @@ function joined(commands: readonly Uint8Array[]): Uint8Array {
 function split({ buffer, byteOffset, length }: Uint8Array): Uint8Array[] {
   const view = new DataView(buffer, byteOffset, length)
   const commands: Uint8Array[] = []
-  for (let at = 1; at < length; ) {
+  for (let at = 1; at < length;) {
     const sizeBytes = view.getUint32(at)
     commands.push(new Uint8Array(buffer, byteOffset + at + lengthBytes, sizeBytes))
     at += lengthBytes + sizeBytes

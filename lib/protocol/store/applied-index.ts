@@ -4,7 +4,6 @@
  * entries.
  */
 
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { makeKey, type Storage } from '../../base/storage/index.js'
@@ -20,7 +19,7 @@ const markerBytesMax = 64
 export class AppliedIndexMarker {
   readonly #storage: Storage
   readonly #clock: Clock
-  readonly #ended = deferred<unknown>()
+  readonly #ended = Promise.withResolvers<unknown>()
   /** The index recorded before this process started, or 0 if there is no readable marker. */
   readonly foundIndex: number
   #index: number

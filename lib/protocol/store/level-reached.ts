@@ -2,7 +2,6 @@
  * Keeps operations out of the Raft log until every manager can apply them. An operation that the last release lacks
  * declares the feature level that it needs.
  */
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -38,7 +37,7 @@ export async function levelReached(
     const unwatch = store.onChange(() => {
       if (rejection()?.isPassing !== true) settled.abort()
     })
-    const ended = signal === undefined ? settled.signal : anySignal([settled.signal, signal])
+    const ended = signal === undefined ? settled.signal : AbortSignal.any([settled.signal, signal])
     await pause(clock, Math.min(deadlineMs, registeringMs), ended)
     unwatch()
   }

@@ -6,7 +6,6 @@
  */
 
 import { assert } from '../../base/assert.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -96,12 +95,12 @@ export class Store implements AsyncDisposable {
   readonly #watchers: Watchers
   readonly #listeners = new Set<ChangeListener>()
   readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
-  readonly #closed = deferred<undefined>()
+  readonly #closed = Promise.withResolvers<undefined>()
   #tables = new Tables()
   #run: OpenPutRun | undefined
   #isEvicting = false
   #isRestoring = false
-  #reloading: Deferred<undefined> | undefined
+  #reloading: PromiseWithResolvers<undefined> | undefined
   /** Changes that have been applied but not yet sent to watchers. */
   #unpublished: RecordChange[] = []
 
@@ -261,7 +260,7 @@ export class Store implements AsyncDisposable {
 
   /** An error here stops the manager, so the reads that wait are sent elsewhere. */
   async #reloadBulk(tables: Tables, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const reloading = deferred<undefined>()
+    const reloading = Promise.withResolvers<undefined>()
     reloading.promise.catch(() => undefined) // no read may be waiting
     this.#reloading = reloading
     this.#run = undefined

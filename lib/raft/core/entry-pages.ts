@@ -117,7 +117,7 @@ export class EntryPages {
 
   /** Packs the oldest loose entries. */
   #pack(count: number): void {
-    for (let from = 0; from < count; ) {
+    for (let from = 0; from < count;) {
       const { type, term } = this.#loose[from]!
       let [to, sizeBytes] = [from, 0]
       while (to < count && to - from < pageEntriesMax) {

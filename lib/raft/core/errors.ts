@@ -21,12 +21,7 @@ export type RaftErrorCode =
 
 /** Why a proposal was refused. The caller uses the reason to decide whether to try another peer, wait or give up. */
 export type DropReason =
-  | 'no-leader'
-  | 'campaigning'
-  | 'forwarding-disabled'
-  | 'not-a-member'
-  | 'transferring'
-  | 'too-much-uncommitted'
+  'no-leader' | 'campaigning' | 'forwarding-disabled' | 'not-a-member' | 'transferring' | 'too-much-uncommitted'
 
 /** An error that the caller of the core can handle. A violated internal invariant is a SkeinBug instead. */
 export class RaftError extends Error {

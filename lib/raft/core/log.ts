@@ -212,7 +212,7 @@ export class RaftLog {
 
   /** Whether any entry in [lo, hi) satisfies `found`. Reads one page at a time. */
   some(lo: number, hi: number, found: (entry: Entry) => boolean): boolean {
-    for (let at = lo; at < hi; ) {
+    for (let at = lo; at < hi;) {
       const page = this.slice(at, hi, this.#options.maxApplyingBytes)
       assert(page.length > 0, 'a page holds at least one entry')
       if (page.some(found)) return true

@@ -5,7 +5,6 @@
  */
 import createDebug from 'debug'
 import { assert } from '../../base/assert.js'
-import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { notifySafely } from '../../base/user-code.js'
 import {
@@ -91,7 +90,7 @@ export class RaftLoop {
   readonly events: RaftEvents
   readonly contacts = new LastContacts()
   readonly roundTrips = new HeartbeatRoundTrips()
-  readonly #ended = deferred<unknown>()
+  readonly #ended = Promise.withResolvers<unknown>()
   #phase: Phase = 'opened'
   #failure: unknown
   readonly #cycles = new CycleScheduler(() => this.#runCycle())

@@ -55,7 +55,7 @@ export function packEntries(packer: Packer, entries: readonly Entry[]): void {
   /** The first entry of the current uncached run, and its byte offset. */
   let fresh = 0
   let start = packer.sizeBytes
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     const run = runFrom(entries[at] as Entry)
     if (run === undefined || run.last !== entries[at + run.count - 1]) {
       packEntry(packer, entries[at++] as Entry)
@@ -89,7 +89,7 @@ export function unpackEntries(reader: Unpacker): readonly Entry[] {
   const count = reader.list()
   const start = reader.at
   const entries: Entry[] = []
-  for (let before: Entry | undefined; entries.length < count; ) {
+  for (let before: Entry | undefined; entries.length < count;) {
     reader.tuple(4)
     const type = entryTypes[reader.natural()]
     if (type === undefined) throw reader.bad('a known entry type before')

@@ -118,7 +118,7 @@ class NodeFile implements WalFile {
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, position + done)
       done += bytesWritten
     }
@@ -131,7 +131,7 @@ class NodeFile implements WalFile {
     }
     this.#durable ??= await open(this.#path, constants.O_WRONLY | constants.O_DSYNC)
     const { fd } = this.#durable
-    for (let done = 0; done < bytes.length; ) done += await writeOnce(fd, bytes, done, position + done)
+    for (let done = 0; done < bytes.length;) done += await writeOnce(fd, bytes, done, position + done)
   }
 
   async read(position: number, sizeBytes: number): Promise<Uint8Array> {

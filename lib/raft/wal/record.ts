@@ -138,7 +138,7 @@ function evaluateTail(bytes: Buffer, offset: number): SegmentTail {
 }
 
 function hasBlankSector(bytes: Buffer, start: number, end: number): boolean {
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const next = Math.min(end, at + sectorBytes - (at % sectorBytes))
     if (lastNonZero(bytes.subarray(0, next), at) === at) return true
     at = next

@@ -1,6 +1,4 @@
 import { abortable } from '../../base/async/abort.js'
-import { anySignal } from '../../base/async/any-signal.js'
-import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
@@ -128,7 +126,7 @@ export class Agent implements AsyncDisposable {
   readonly #probeErrors: ProbeErrors
   readonly #logs: LogCollector | undefined
   readonly #stopping = new AbortController()
-  readonly #fault = deferred<unknown>()
+  readonly #fault = Promise.withResolvers<unknown>()
   #ended: Promise<unknown> = Promise.resolve()
   #stopped: Promise<void> | undefined
   #session: OpenSession | undefined
@@ -322,7 +320,7 @@ export class Agent implements AsyncDisposable {
     const session = this.#session
     if (session === undefined || quorumGone.aborted) return undefined
     const { node, clock } = this.#options
-    const signal = anySignal([this.#stopping.signal, quorumGone])
+    const signal = AbortSignal.any([this.#stopping.signal, quorumGone])
     try {
       // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true

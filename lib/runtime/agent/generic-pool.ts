@@ -3,7 +3,6 @@
  * are stored with the task, so a task that outlives the peer's process keeps them.
  */
 import { abortable } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { amountOf, type GenericIds, ofKind } from '../../model/nodes/generic.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
@@ -13,7 +12,7 @@ export class GenericPool {
   readonly #retained: (task: AssignedTask) => GenericIds | undefined
   /** By task id. */
   readonly #allocated = new Map<string, GenericIds>()
-  #released = deferred()
+  #released = Promise.withResolvers<void>()
 
   /** @param retained Returns the ids of the existing container that a task will reuse, if any. */
   constructor(declared: GenericIds = {}, retained = (_task: AssignedTask): GenericIds | undefined => undefined) {
@@ -46,7 +45,7 @@ export class GenericPool {
   release(task: string): void {
     if (!this.#allocated.delete(task)) return
     this.#released.resolve()
-    this.#released = deferred()
+    this.#released = Promise.withResolvers<void>()
   }
 
   /**

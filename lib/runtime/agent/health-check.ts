@@ -7,7 +7,6 @@
  * inconclusive. An inconclusive probe could not reach the task or found it paused, and does not count as a failure.
  */
 
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { tryCallback } from '../../base/user-code.js'
@@ -37,8 +36,7 @@ export interface HealthWatch extends ProbeTarget {
 }
 
 export type HealthResult =
-  | Extract<TaskHealth, { state: 'healthy' | 'unhealthy' }>
-  | { readonly state: 'ended'; readonly end: UnitEnd }
+  Extract<TaskHealth, { state: 'healthy' | 'unhealthy' }> | { readonly state: 'ended'; readonly end: UnitEnd }
 
 /**
  * Probes until the task is unhealthy or has ended. A watch that begins at `starting` also ends at the first probe that passes. If
@@ -49,7 +47,7 @@ export async function watchHealth(watch: HealthWatch, from: 'starting' | 'health
   const over = new AbortController()
   try {
     const ended = endOfUnit(watch.unit).then((end) => ({ state: 'ended', end }) as const)
-    return await Promise.race([ended, probeUntilDecided(watch, from, anySignal([signal, over.signal]))])
+    return await Promise.race([ended, probeUntilDecided(watch, from, AbortSignal.any([signal, over.signal]))])
   } finally {
     over.abort()
     watch.probeErrors?.set(watch, undefined)
@@ -94,7 +92,7 @@ export async function watchReadiness(watch: HealthWatch, reason: string | undefi
   const beganMs = clock.now()
   const ready = { ...watch, kind: 'ready' } as const
   try {
-    for (let was: Readiness = { reason, failures: 0 }; ; ) {
+    for (let was: Readiness = { reason, failures: 0 }; ;) {
       const fault = await probeTask(ready, timeoutMs, signal)
       // An inconclusive probe does not change readiness. It only supplies the reason while none is known ('').
       const next: Readiness =

@@ -3,7 +3,6 @@
  * which stop without it. On request, a heartbeat also reports when the node could not observe its tasks.
  */
 import { abortable } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { momentOf } from '../../base/moment.js'
 import { noResponseError, stallTolerantTimeout } from '../../overlay/transport/lateness.js'
@@ -37,7 +36,7 @@ export async function sendHeartbeats(
   opened: SessionOpened,
   signal: AbortSignal,
 ): Promise<never> {
-  const failed = deferred<never>()
+  const failed = Promise.withResolvers<never>()
   let isOver = false
   let dueMs = 0
   let isObservationRequested = false

@@ -4,7 +4,6 @@
  */
 
 import { abortable } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { concatBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import type { PayloadKind, PayloadRef } from '../../model/data/payload.js'
@@ -48,7 +47,7 @@ export class PayloadVault {
   readonly #values = new Map<string, Uint8Array | undefined>()
   /** The pieces received so far of each incomplete value. */
   readonly #partial = new Map<string, readonly Uint8Array[]>()
-  #changed: Deferred<void> = deferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers<void>()
 
   constructor(kind: PayloadKind) {
     this.#kind = kind
@@ -73,7 +72,7 @@ export class PayloadVault {
       this.#values.set(id, full)
     }
     const { resolve } = this.#changed
-    this.#changed = deferred()
+    this.#changed = Promise.withResolvers<void>()
     resolve()
   }
 

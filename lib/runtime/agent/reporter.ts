@@ -4,7 +4,6 @@
  * a change of leader loses nothing. Gossip is the fallback while there is no session.
  */
 import { abortable } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { changesHealth } from '../../model/spec/health.js'
 import { canAdvance, isOtherTask, isTerminal } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
@@ -34,7 +33,7 @@ export class StatusReporter {
   readonly #sink: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()
   readonly #unacknowledged = new Set<string>()
-  #changed: Deferred<void> = deferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers<void>()
   #hasSession = false
   readonly #startListeners = new Set<() => void>()
 
@@ -139,7 +138,7 @@ export class StatusReporter {
 
   #wake(): void {
     const { resolve } = this.#changed
-    this.#changed = deferred()
+    this.#changed = Promise.withResolvers<void>()
     resolve()
   }
 }

@@ -4,7 +4,6 @@
  */
 import { PassThrough } from 'node:stream'
 import { abortable } from '../../base/async/abort.js'
-import { anySignal } from '../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { kindOf } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
@@ -96,7 +95,7 @@ export class TaskAccess {
         { limit: 'exec' },
       )
     const done = new AbortController()
-    const over = anySignal([caller, done.signal])
+    const over = AbortSignal.any([caller, done.signal])
     const [input, output] = [new PassThrough({ objectMode: true }), new PassThrough({ objectMode: true })]
     input.on('error', () => {}) // input that arrives after its end is dropped
     this.#commands.set(id, { namespace, input, over })

@@ -2,8 +2,6 @@
  * Runs one task's health and readiness checks for its task runner, and reports their results as the task's reason.
  * A failed health check ends the task. A failed readiness check only takes it out of the traffic until it passes again.
  */
-import { anySignal } from '../../base/async/any-signal.js'
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { effectiveHealth, type HealthCheck } from '../../model/spec/health.js'
@@ -102,8 +100,8 @@ export class TaskChecks {
 
   /** Resolves with undefined once the task is ready. That may take any time, so the health check continues meanwhile. */
   async untilReady(unit: Unit, stopping: AbortSignal): Promise<HealthResult | undefined> {
-    const [done, ready] = [new AbortController(), deferred<undefined>()]
-    const signal = anySignal([stopping, done.signal])
+    const [done, ready] = [new AbortController(), Promise.withResolvers<undefined>()]
+    const signal = AbortSignal.any([stopping, done.signal])
     const ended = async (): Promise<HealthResult> =>
       (await this.watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await endOfUnit(unit) }
     try {
@@ -153,7 +151,7 @@ export class TaskChecks {
   #untilRestart(unit: Unit, signal: AbortSignal): AbortSignal {
     if (unit.watchOutsideChanges === undefined) return signal
     this.#process ??= new AbortController()
-    return anySignal([signal, this.#process.signal])
+    return AbortSignal.any([signal, this.#process.signal])
   }
 
   #reportReadiness(): void {

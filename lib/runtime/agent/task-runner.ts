@@ -8,8 +8,6 @@
 import { constants } from 'node:os'
 import { unreachable } from '../../base/assert.js'
 import { abortable } from '../../base/async/abort.js'
-import { anySignal } from '../../base/async/any-signal.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import { copyInput } from '../../base/copy.js'
 import { messageOf } from '../../base/errors.js'
@@ -115,19 +113,19 @@ export class TaskRunner {
   /** Cancels the driver's `prepare` and `start`, and the checks. It aborts when a stop is requested, or the start has failed. */
   readonly #cancel = new AbortController()
   /** A promise instead of a second signal, because on Node 20 signals are slow to create, to read and to collect. */
-  readonly #stopRequested = deferred()
+  readonly #stopRequested = Promise.withResolvers<void>()
   #isStopping = false
   /** Fires when the agent no longer waits for the driver to stop the unit. */
   readonly #overdue = new AbortController()
   /** Ends the wait for open connections. A self-fencing task must stop before the leader replaces it. */
   readonly #skipDrain = new AbortController()
-  readonly #prepared = deferred()
-  readonly #callerAttached = deferred()
+  readonly #prepared = Promise.withResolvers<void>()
+  readonly #callerAttached = Promise.withResolvers<void>()
   #awaitsCaller: boolean
   #report: TaskReport
   #task: AssignedTask
   #lifecycle: UnitLifecycle | undefined
-  #desireChanged: Deferred<void> = deferred()
+  #desireChanged: PromiseWithResolvers<void> = Promise.withResolvers<void>()
   #drained: Promise<void> | undefined
   /** The loop must end, and leave the unit as it is. */
   #isLeaving = false
@@ -423,7 +421,7 @@ export class TaskRunner {
       // Without probes, nothing else would clear a fault that an earlier agent has reported.
       if (this.#options.unit !== undefined && this.#checks.health === undefined) this.#checks.recordProbe(undefined)
       const watchReadiness = (): void => {
-        if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, anySignal([signal, over.signal]))
+        if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, AbortSignal.any([signal, over.signal]))
       }
       unit.watchOutsideChanges?.((detail, cause) => {
         if (over.signal.aborted) return
@@ -465,7 +463,7 @@ export class TaskRunner {
     const { clock, ending } = this.#options
     if (!ending.aborted && sharedSignalCodes.has(code))
       // An abort only cuts the wait short.
-      await pauseOrThrow(clock, sharedSignalMs, anySignal([ending, this.#cancel.signal])).catch(() => {})
+      await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#cancel.signal])).catch(() => {})
     if (!ending.aborted) return this.#isStopping
     this.#halted ??= ending.reason as HaltReason
     return true
@@ -573,7 +571,7 @@ export class TaskRunner {
 
   #wake(): void {
     const { resolve } = this.#desireChanged
-    this.#desireChanged = deferred()
+    this.#desireChanged = Promise.withResolvers<void>()
     resolve()
   }
 }

@@ -5,7 +5,6 @@
  */
 import { constants } from 'node:os'
 import { abortable } from '../../base/async/abort.js'
-import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -92,7 +91,11 @@ export class UnitLifecycle {
   awaitStart(withinMs: number, hurry: AbortSignal): Promise<unknown> | undefined {
     return (
       this.#starting &&
-      settlesWithin(abortable(this.#starting, anySignal([hurry, this.#overdue.signal]), 'start'), this.#options.clock, withinMs)
+      settlesWithin(
+        abortable(this.#starting, AbortSignal.any([hurry, this.#overdue.signal]), 'start'),
+        this.#options.clock,
+        withinMs,
+      )
     )
   }
 

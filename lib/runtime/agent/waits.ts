@@ -1,5 +1,4 @@
 import { abortable } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { noResponseError, stallTolerantTimeout } from '../../overlay/transport/lateness.js'
 
@@ -8,7 +7,7 @@ import { noResponseError, stallTolerantTimeout } from '../../overlay/transport/l
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
 export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  const over = deferred()
+  const over = Promise.withResolvers<void>()
   const cancel = clock.after(delayMs, () => over.resolve())
   try {
     await abortable(over.promise, signal, 'pause')
@@ -28,7 +27,7 @@ export async function responseWithin<T>(
   signal: AbortSignal | undefined,
   what: string,
 ): Promise<T> {
-  const late = deferred<never>()
+  const late = Promise.withResolvers<never>()
   const cancel = stallTolerantTimeout(clock, timeoutMs, () => late.reject(noResponseError(what, timeoutMs)))
   try {
     const result = Promise.race([work, late.promise])

@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { raceLasting } from '../../base/async/race-lasting.js'
 
 /**
@@ -6,12 +5,12 @@ import { raceLasting } from '../../base/async/race-lasting.js'
  * can start elsewhere. Hung I/O, such as the app's own, can occupy all of libuv's threads, so even a read of /proc may wait.
  */
 export class DiskWaits {
-  #stall: Deferred<undefined> = deferred()
+  #stall: PromiseWithResolvers<undefined> = Promise.withResolvers()
   #isStalled = false
 
   setStalled(isStalled: boolean): void {
     if (isStalled) this.#stall.resolve(undefined)
-    else if (this.#isStalled) this.#stall = deferred()
+    else if (this.#isStalled) this.#stall = Promise.withResolvers()
     this.#isStalled = isStalled
   }
 

@@ -188,12 +188,7 @@ type Answering<Methods extends EngineMethod> = {
 
 /** The calls that a driver may leave out. The features that need them are then unavailable on its nodes. */
 type OptionalMethod =
-  | 'surveyHost'
-  | 'surveyNetworks'
-  | 'listContainers'
-  | 'signalContainers'
-  | 'listProcesses'
-  | 'listUnnamedVolumes'
+  'surveyHost' | 'surveyNetworks' | 'listContainers' | 'signalContainers' | 'listProcesses' | 'listUnnamedVolumes'
 
 /** A driver's access to the images and volumes of its container engine. A driver without an engine needs none. */
 export interface EngineStore {

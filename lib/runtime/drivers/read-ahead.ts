@@ -4,7 +4,6 @@
  * may have exited.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { deferred } from '../../base/async/deferred.js'
 
 const usualBytesMax = 256 * 1024
 /** More than the pipes and the engine hold of a command that has exited. */
@@ -21,10 +20,10 @@ export async function* readAhead<Chunk extends Uint8Array>(
 ): AsyncGenerator<Chunk, void> {
   const buffered: Chunk[] = []
   let [bufferedBytes, limit, isOver] = [0, usualBytesMax, false]
-  let changed = deferred()
+  let changed = Promise.withResolvers<void>()
   const wake = (): void => {
     changed.resolve()
-    changed = deferred()
+    changed = Promise.withResolvers<void>()
   }
   const fill = async (): Promise<void> => {
     for await (const chunk of source) {

@@ -2,7 +2,6 @@ import { isUtf8 } from 'node:buffer'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { abortable } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import { sumBy } from '../../base/values/sum.js'
 import { droppedText, missingText } from '../../model/legacy-text/markers.js'
@@ -36,7 +35,7 @@ export class TaskLog {
   #oldUpTo = 0
   #closed = false
   #isDropped = false
-  #changed: Deferred<void> = deferred()
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers<void>()
   /** Lines that could not be written, because the disk refused them. */
   linesLost = 0
   /** The error message of the latest failed write. */
@@ -183,7 +182,7 @@ export class TaskLog {
 
   #wake(): void {
     const { resolve } = this.#changed
-    this.#changed = deferred()
+    this.#changed = Promise.withResolvers<void>()
     resolve()
   }
 }
@@ -311,7 +310,7 @@ export function decodeLines(bytes: Uint8Array): UnitLogLine[] {
   // Decoding all at once is several times as fast as line by line.
   if (isUtf8(buffer)) return buffer.toString('utf8').slice(0, -1).split('\n').flatMap(decodeLine)
   const lines: UnitLogLine[] = []
-  for (let from = 0; from < buffer.length; ) {
+  for (let from = 0; from < buffer.length;) {
     const end = buffer.indexOf(newline, from)
     const record = buffer.subarray(from, end)
     const isText = isUtf8(record)

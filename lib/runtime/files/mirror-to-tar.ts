@@ -40,7 +40,7 @@ export async function* tarOf(
     filled = 0
   }
   function* write(bytes: Buffer): Generator<MirrorChange> {
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const count = bytes.copy(piece, filled, from)
       from += count
       filled += count

@@ -110,7 +110,7 @@ async function oldMapOf(header: Buffer, source: Source): Promise<readonly number
  */
 async function newMapOf(extended: ReadonlyMap<string, string>, source: Source): Promise<readonly number[]> {
   const numbers: number[] = []
-  for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0); ) {
+  for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0);) {
     const lines = (rest + untilNul((await source.readExactly(blockBytes)).toString('latin1'))).split('\n')
     rest = lines.pop() ?? ''
     numbers.push(...lines.map(Number))
@@ -152,7 +152,7 @@ const usedKeys = new Set(['path', 'linkpath', 'size', 'uid', 'gid', 'mtime', ...
 
 function extend(extended: Map<string, string>, flag: string, text: string): void {
   if (flag !== 'x') extended.set(flag === 'L' ? 'path' : 'linkpath', untilNul(text))
-  for (let at = 0; flag === 'x' && at < text.length; ) {
+  for (let at = 0; flag === 'x' && at < text.length;) {
     const length = Number.parseInt(text.slice(at, at + 8), 10)
     const [, key = '', value] = /^\d+ ([^=]*)=(.*)\n$/s.exec(text.slice(at, at + Math.max(0, length))) ?? []
     if (value === undefined) throw damagedArchiveError('an extended header is malformed')

@@ -146,7 +146,7 @@ function insidePath(path: string): string {
 function leadsOutside(path: string, links: ReadonlyMap<string, string>, top: string): boolean {
   const ahead = path.split('/').slice(1).reverse()
   let at = '0'
-  for (let followed = 0; ahead.length > 0 && followed <= linksFollowedMax; ) {
+  for (let followed = 0; ahead.length > 0 && followed <= linksFollowedMax;) {
     const name = ahead.pop()
     if (name === '' || name === '.') continue
     const next = name === '..' ? parentOf(at) : `${at}/${name}`
@@ -173,7 +173,7 @@ async function* blocksOf({ content, sparse }: ReadEntry, sizeBytes: number): Asy
     }
   }
   for await (const chunk of content) {
-    for (let from = 0; from < chunk.length; ) {
+    for (let from = 0; from < chunk.length;) {
       while (left === 0) [at, left] = extents.next().value as readonly [number, number]
       yield* upTo(at)
       block ??= Buffer.alloc(Math.min(mirrorBlockBytes, sizeBytes - blockAt))

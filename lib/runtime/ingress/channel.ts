@@ -1,6 +1,5 @@
 /** Method calls between a peer and its proxy process. Calls start in the order in which they were made. */
 import { Socket } from 'node:net'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import { isHandle, type SocketHandle } from './handles.js'
 
@@ -31,7 +30,7 @@ export function callOn<Remote>(local: (method: string) => Remote | Promise<Remot
 
 /** Serves the methods of `local` on the port, and returns the way to call the other side. */
 export function openChannel<Remote>(port: IpcPort, local: (method: string) => object): RemoteCall<Remote> {
-  const waiting = new Map<number, Deferred<unknown>>()
+  const waiting = new Map<number, PromiseWithResolvers<unknown>>()
   const serve = callOn(local) as (method: string, ...args: unknown[]) => Promise<unknown>
   const respond = (message: Message): unknown => port.send(message, undefined, () => undefined) // fails only if the caller is gone
   let lastId = 0
@@ -55,7 +54,7 @@ export function openChannel<Remote>(port: IpcPort, local: (method: string) => ob
     const handle = isHandle(args.at(-1)) ? (args.pop() as SocketHandle) : undefined
     // Node would make the socket's server ask the child before it closes, and that question fails once the child is gone.
     if (socket !== undefined) Object.assign(socket, { server: null })
-    const [id, outcome] = [++lastId, deferred<unknown>()]
+    const [id, outcome] = [++lastId, Promise.withResolvers<unknown>()]
     waiting.set(id, outcome)
     try {
       port.send({ id, method, args }, socket ?? handle, (error) => error && outcome.reject(error))

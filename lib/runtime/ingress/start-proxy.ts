@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { deferred } from '../../base/async/deferred.js'
 import { hostShare } from '../drivers/host-share.js'
 import { callOn, type IpcPort, openChannel, type RemoteCall } from './channel.js'
 import { heapFlagsFor } from './heap-flags.js'
@@ -42,7 +41,7 @@ export function startProxy(identity: ProxyIdentity, peer: PeerCalls, { isKept = 
     serialization: 'advanced',
     windowsHide: true,
   })
-  const ended = deferred<string>()
+  const ended = Promise.withResolvers<string>()
   child.on('error', (error) => ended.resolve(error.message))
   child.on('exit', (code, signal) => ended.resolve(signal ?? `exit code ${code}`))
   const leave = (): void => {
@@ -90,7 +89,7 @@ function startInProcess(identity: ProxyIdentity, peer: PeerCalls): StartedProxy 
   const callPeer = callOn(() => peer)
   const proxy = import('./proxy/node-proxy.js').then(({ NodeProxy }) => new NodeProxy(identity, callPeer))
   const call = callOn(() => proxy as Promise<ProxyCalls>)
-  const ended = deferred<string>()
+  const ended = Promise.withResolvers<string>()
   const end = (): void => ended.resolve('stopped')
   const kill = (): void => void call('stop').then(end, end)
   return { pid: undefined, call, ended: ended.promise, kill, leave: kill }

@@ -6,7 +6,6 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { abortable } from '../../base/async/abort.js'
-import { deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { probeAddressOf } from '../../model/routed/network.js'
@@ -45,7 +44,7 @@ export class RouteReconciler {
   #loop: Promise<void> | undefined
   #pause = new AbortController()
   /** Resolves at the end of the next round to begin. */
-  #nextRound = deferred()
+  #nextRound = Promise.withResolvers<void>()
   #repairAtMs = 0
   #keepaliveAtMs = 0
   #probeAtMs = 0
@@ -134,7 +133,7 @@ export class RouteReconciler {
   async #run(): Promise<void> {
     while (!this.#stopping.signal.aborted) {
       const round = this.#nextRound
-      this.#nextRound = deferred()
+      this.#nextRound = Promise.withResolvers<void>()
       this.#pause = new AbortController()
       await this.#round()
       round.resolve()

@@ -9,7 +9,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { processDriver } from '../../../lib/index.js'
 import { files, good, json, peer, piped, services, skein, stack } from '../script-support.js'
 import { eventually, freshDir, startPeer } from '../support.js'
@@ -92,7 +91,7 @@ await t.test('a paused rollout stays paused, and a scale succeeds once its tasks
 })
 
 await t.test('a task whose program has exited does not count as converged while its driver is still cleaning up', async (t) => {
-  const cleaned = deferred<{ code: number }>()
+  const cleaned = Promise.withResolvers<{ code: number }>()
   // A fake driver's handle for one task: its program has exited, but `wait` does not resolve until the task is stopped.
   const unit = { programExited: Promise.resolve(), wait: () => cleaned.promise, stop: async () => cleaned.resolve({ code: 1 }) }
   const prepare = async () => ({ ...unit, start: async () => {}, remove: async () => {}, async *logs() {} })

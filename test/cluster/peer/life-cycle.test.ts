@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { connect, createPeer, makeFoundingToken, type PeerOptions } from '../../../lib/index.js'
 import { freePorts } from '../../support/ports.js'
 import { freshDir } from '../support.js'
@@ -17,7 +16,7 @@ const silent = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 
 for (const thread of [false, true]) {
   t.test(`a new peer waits for one that is stopping, but not for a live one, with thread: ${thread}`, async (t) => {
-    const [dir, waiting] = [freshDir(t), deferred<string>()]
+    const [dir, waiting] = [freshDir(t), Promise.withResolvers<string>()]
     const old = await createPeer({ dir, thread, logger: silent })
     t.teardown(() => old.stop())
     await t.rejects(createPeer({ dir, thread }), { code: 'ERR_SKEIN_DIR_IN_USE', message: /held by another running process/ })
@@ -95,7 +94,7 @@ t.test('the marker of a peer that was killed during its stop delays no later ref
 })
 
 t.test('the signal ends the wait for a predecessor', async (t) => {
-  const [dir, done, impatient] = [freshDir(t), deferred(), new AbortController()]
+  const [dir, done, impatient] = [freshDir(t), Promise.withResolvers<void>(), new AbortController()]
   const old = await createPeer({ dir })
   old.onStop(() => done.promise)
   const stopped = old.stop()

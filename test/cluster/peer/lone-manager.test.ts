@@ -5,7 +5,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { connect, createPeer } from '../../../lib/index.js'
 import { UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import { createPeerOver } from '../../../lib/peer/peer.js'
@@ -58,7 +57,7 @@ t.test('a call and a watch that arrive while the manager starts are answered', {
   await first.stop()
   // The UDP socket is bound after the peer accepts connections and before its manager starts, so blocking it pauses the start
   // there.
-  const [isListening, mayGoOn] = [deferred(), deferred()]
+  const [isListening, mayGoOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const datagrams = async (address: string): Promise<UdpSocket> => {
     isListening.resolve()
     await mayGoOn.promise

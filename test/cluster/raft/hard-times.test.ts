@@ -6,7 +6,6 @@ import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { AppCode } from '../../../lib/raft/app-code.js'
 import { Raft, type RaftPeerOptions, type RaftPeerStatus } from '../../../lib/raft/index.js'
@@ -103,7 +102,7 @@ t.test('an election during a long, partly compacted backlog stops no peer', asyn
   peers.clear()
   const slow = machine({
     apply: () => {
-      for (const endMs = performance.now() + 0.1; performance.now() < endMs; );
+      for (const endMs = performance.now() + 0.1; performance.now() < endMs;);
     },
   })
   const again = await open(1, { files, tickMs: 10, snapshotEveryEntries: 500, trailingEntries: 0, stateMachine: slow })
@@ -115,7 +114,7 @@ t.test('an election during a long, partly compacted backlog stops no peer', asyn
 t.test('a leader whose disk hangs hands over to one whose disk does not', async (t) => {
   const { open, founder, leader } = peerGroup(t)
   const hung = new Set<number>()
-  const released = deferred()
+  const released = Promise.withResolvers<void>()
   for (const id of [1, 2, 3]) {
     const files = new MemoryFiles()
     const create = files.create.bind(files)
@@ -154,7 +153,7 @@ t.test('retrying a command with an undecodable result stops no peer', async (t) 
 
 t.test('a stalled snapshot iterator does not block shutdown', async (t) => {
   const { open } = peerGroup(t)
-  const requested = deferred()
+  const requested = Promise.withResolvers<void>()
   const snapshot = async function* () {
     yield Buffer.of(1)
     requested.resolve()
@@ -211,7 +210,7 @@ t.test('a snapshot requested during an install completes', async (t) => {
   const leader = await open(1, { bootstrap: [1], files: new MemoryFiles(), trailingEntries: 0 })
   leader.start()
   await until(() => leader.status().role === 'leader')
-  const requests = deferred()
+  const requests = Promise.withResolvers<void>()
   let isHeld = false
   const slow = machine({
     snapshot: () => [Buffer.of(1)],

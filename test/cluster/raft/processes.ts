@@ -6,7 +6,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import type { ChildMessage, LeasePeerRequest } from './lease-peer.js'
 
 export type PeerResponse = Extract<ChildMessage, { type: 'answer' }>
@@ -46,7 +45,7 @@ export class Processes {
 
   request(id: number, message: RequestWithoutId): Promise<PeerResponse> {
     const requestId = ++this.#requests
-    const { promise, resolve } = deferred<PeerResponse>()
+    const { promise, resolve } = Promise.withResolvers<PeerResponse>()
     this.#responses.set(requestId, resolve)
     this.send(id, { ...message, requestId } as LeasePeerRequest)
     return promise
@@ -66,7 +65,7 @@ export class Processes {
 
   /** Waits for a peer to report leadership in a term higher than `above`. */
   async leader(above = 0): Promise<Role & { readonly id: number }> {
-    const { promise, resolve } = deferred<Role & { readonly id: number }>()
+    const { promise, resolve } = Promise.withResolvers<Role & { readonly id: number }>()
     const check = () => {
       for (const [id, role] of this.#roles) if (role.isLeader && role.term > above) resolve({ ...role, id })
     }
@@ -95,7 +94,7 @@ export class Processes {
 
   async #end(): Promise<void> {
     for (const child of this.#children.values()) {
-      const { promise, resolve } = deferred<void>()
+      const { promise, resolve } = Promise.withResolvers<void>()
       child.once('exit', () => resolve())
       child.kill('SIGKILL')
       await promise

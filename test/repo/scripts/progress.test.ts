@@ -1,12 +1,11 @@
 /** Tests the test runner's progress line, in a log and on a terminal. */
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 
 const { Progress } = await import(new URL('../../../../scripts/test/progress.mjs', import.meta.url).href)
 
 /** What is written first while one job of two has ended and the other runs. */
 async function outputOf(out: object): Promise<string> {
-  const written = deferred<string>()
+  const written = Promise.withResolvers<string>()
   // Writes to a fake stream with the properties in `out`. Unless it is a terminal, it gets a line every 1 ms.
   const progress = new Progress({ ...out, write: written.resolve }, 1)
   progress.files = { done: new Set(['a', 'b']), total: 5 }

@@ -2,7 +2,7 @@
  * Tests how the drill (the chaos test) generates, formats and parses its steps, and how it reads its command line. A "year" is
  * the sequence of steps that a seed generates. `A + 2s B` starts fault B two seconds into A.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { readArguments } from './arguments.js'
 import { formatStep, kinds, parseSteps, type Step } from './steps.js'
@@ -58,7 +58,7 @@ t.test('arbitrary text either parses to steps that round-trip, or is rejected wi
       return /^line \d+, step \d+, /.test((error as Error).message)
     }
   }
-  fc.assert(fc.property(fc.array(word, { maxLength: 5 }), readsBack), { seed: 1, numRuns: 3_000 })
+  await fc.assert(fc.property(fc.array(word, { maxLength: 5 }), readsBack), { seed: 1, numRuns: 3_000 })
   t.ok(accepted > 0)
 })
 

@@ -1,6 +1,5 @@
 /** Tests `PeerLifecycle`, which starts the components (parts) of a peer in order and stops them in reverse order. */
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { PeerLifecycle, type PeerPart } from '../../../lib/peer/parts.js'
 
 function recorder() {
@@ -29,7 +28,7 @@ t.test('parts start in order and stop once in reverse order, even if one fails t
 
 t.test('a stop during the start skips later parts, and a second pass closes the part that was opening', async (t) => {
   const { calls, part, logger } = recorder()
-  const [opened, stopping] = [deferred(), new AbortController()]
+  const [opened, stopping] = [Promise.withResolvers<void>(), new AbortController()]
   const parts = new PeerLifecycle([part('slow', opened.promise), part('later')], logger)
   const started = parts.start(stopping.signal)
   stopping.abort()

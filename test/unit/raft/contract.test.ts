@@ -3,7 +3,7 @@
 //
 // A joint configuration needs a majority of both the new and the outgoing voters. The first argument of `enterJoint` says whether
 // it is left automatically. A new member's next log index is the changer's `lastIndex`, and at least 1.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { Changer, Joint, setTrk, Tracker } from './contract.js'
 
@@ -66,11 +66,11 @@ t.test('a change that is refused changes nothing, and says why', (t) => {
   t.end()
 })
 
-t.test('a joint quorum decides as both of its halves do, whichever is named first', (t) => {
+t.test('a joint quorum decides as both of its halves do, whichever is named first', async (t) => {
   const ids = fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { maxLength: 6 })
   const cast = fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 9, maxLength: 9 })
   const indexes = fc.array(fc.nat(15), { minLength: 9, maxLength: 9 })
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, cast, indexes, (one, two, votes, at) => {
       const cast = new Map([...votes.entries()].filter((vote): vote is [number, boolean] => vote[1] !== undefined))
       const acked = new Map(at.entries())
@@ -88,5 +88,4 @@ t.test('a joint quorum decides as both of its halves do, whichever is named firs
   )
   t.equal(new Joint([]).commit(new Map()), Number.POSITIVE_INFINITY)
   t.equal(new Joint([]).vote(new Map()), 'VoteWon')
-  t.end()
 })

@@ -1,5 +1,4 @@
 /** Runs complete Raft peers in one process and in real time, for tests of the public `Raft` class. */
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { Raft, type RaftId, type RaftPeerOptions, type RaftTransport, type StateMachine } from '../../../lib/raft/index.js'
 import { isSettled } from './settled.js'
 
@@ -110,7 +109,7 @@ export class Group {
 
   /** Resolves once `condition` holds. Checks after every frame and event. */
   until(condition: () => boolean): Promise<void> {
-    const { promise, resolve } = deferred()
+    const { promise, resolve } = Promise.withResolvers<void>()
     const check = (): void => {
       if (!condition()) return
       this.#checks.delete(check)

@@ -7,7 +7,7 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { type ConfChange, type ConfState, encodeConfChange } from '../../../lib/raft/core/index.js'
 import { changeConf, checkConf, sortedConf } from '../../../lib/raft/core/membership.js'
@@ -160,5 +160,5 @@ t.test('legal changes can make any member the only voter', async (t) => {
         return end.voters.join() === String(self) && end.learners.length === 0 && end.votersOutgoing.length === 0
       }),
     )
-  t.doesNotThrow(recovers)
+  await t.resolves(recovers())
 })

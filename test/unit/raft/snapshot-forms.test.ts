@@ -7,7 +7,6 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { RaftRunner } from '../../../lib/raft/index.js'
@@ -85,7 +84,7 @@ t.test('a pending snapshot pauses commands, but not heartbeats', async (t) => {
   const group = new Group()
   t.teardown(() => group.end())
   const { raft, machine } = await group.found(1, 2, 3)
-  const [called, chunks] = [deferred(), deferred<Uint8Array[]>()]
+  const [called, chunks] = [Promise.withResolvers<void>(), Promise.withResolvers<Uint8Array[]>()]
   machine.snapshot = (() => {
     called.resolve()
     return chunks.promise

@@ -4,7 +4,7 @@
  * planners, and `settle` also moves tasks to their desired states.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { describeQueuePosition, summaryOf } from '../../../lib/scheduler/index.js'
 import { gib, reserving, TenantCluster } from '../protocol/store/tenant-cluster.js'
@@ -80,7 +80,7 @@ t.test('the result is that of handing out one task at a time', async (t) => {
     const lines = demands.map((each) => ({ ...each, count: 0 }))
     const share = ({ cpus, gibibytes, weight, count }: (typeof lines)[number]) =>
       (count * Math.max(cpus / 32, gibibytes / 64)) / weight
-    for (let open = [...lines]; open.length > 0; ) {
+    for (let open = [...lines]; open.length > 0;) {
       open = open.sort((x, y) => y.priority - x.priority || share(x) - share(y))
       const line = open.shift()!
       if (line.count === 30 || line.cpus > free.cpus || line.gibibytes > free.gibibytes) continue
@@ -94,7 +94,7 @@ t.test('the result is that of handing out one task at a time', async (t) => {
       lines.map(({ count }) => count),
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 60 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 60 }))
 })
 
 t.test('very many tasks are shared out in few turns, and spread evenly', async (t) => {

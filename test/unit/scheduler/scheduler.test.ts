@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { minimumLevel } from '../../../lib/base/version.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -252,7 +252,7 @@ t.test('in any cluster, placement respects capacity and constraints and places a
     maxPerNode: fc.nat(2),
     spread: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(nodeShape, { maxLength: 6 }), fc.array(serviceShape, { maxLength: 4 }), (nodes, services) => {
       const cluster = new BenchCluster()
       for (const [index, { cpus, zone, ready }] of nodes.entries()) {

@@ -3,7 +3,7 @@
  * raising the least loaded nodes to a common level.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { NodeTable } from '../../../lib/scheduler/node-table.js'
 import { spreadTasks, waterFill } from '../../../lib/scheduler/spread.js'
@@ -73,7 +73,7 @@ function tableOf(rows: readonly CandidateNode[]): NodeTable {
 }
 
 t.test('water-filling gives every candidate what picking the least one by one would', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row, { maxLength: 12 }), fc.nat(60), (rows, count) => {
       const plain = rows.map((each) => ({ ...each, penalty: 0 }))
       const assigned = waterFill(
@@ -95,7 +95,7 @@ t.test('water-filling gives every candidate what picking the least one by one wo
 
 for (const preferences of [[], ['zone'], ['zone', 'rack']] as const) {
   t.test(`spreading with ${preferences.length} preferences equals one-by-one greedy, faulty nodes last`, async () => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { minLength: 1, maxLength: 10 }), fc.nat(40), (rows, count) => {
         const table = tableOf(rows)
         const columns = preferences.map((label) => table.valueColumn({ name: 'label', label }))

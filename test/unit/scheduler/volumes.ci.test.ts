@@ -8,7 +8,7 @@
  */
 
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { releaseLevel } from '../../../lib/base/version.js'
 import { startGateOf } from '../../../lib/control/orchestrator/index.js'
@@ -187,7 +187,7 @@ t.test('services that are created together all start, however they share volumes
       specs.map(([replicas]) => replicas),
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 300, seed: 1 }))
 })
 
 t.test('a path counts as data only once its container has started', async (t) => {
@@ -287,5 +287,5 @@ t.test('through any outages, no volume is ever used on two nodes', async (t) => 
       }
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 50, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 50, seed: 1 }))
 })

@@ -7,7 +7,6 @@
  * matches a message that identifies the callback.
  */
 import assert from 'node:assert/strict'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { inlineDriver, type Peer, type RuntimeDriver } from '../../../lib/index.js'
 import type { ExecOptions, InlineContext, UnitEnd } from '../../../lib/runtime/drivers/index.js'
 import { pass } from '../support.js'
@@ -23,7 +22,7 @@ type Change = (correct: Methods) => object
 export function toyDriver(ofUnit: Change = () => ({}), ofDriver: Change = () => ({})) {
   const running = new Set<string>()
   function prepare({ id }: { id: string }) {
-    const ended = deferred<UnitEnd>()
+    const ended = Promise.withResolvers<UnitEnd>()
     const unit = {
       start: () => void running.add(id),
       wait: () => ended.promise,

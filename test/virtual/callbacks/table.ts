@@ -4,7 +4,6 @@
  * happened, and compares that with the row's expected outcome.
  */
 import type { Test } from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../lib/base/errors.js'
 import { type Logger, silentLogger } from '../../../lib/base/logger.js'
 import { logLine } from '../../../lib/base/loggers.js'
@@ -120,7 +119,12 @@ async function testCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
   t.capture(performance, 'now', () => nowMs)
   const log = (o: object, message: string): void => void messages.push(logLine(o, message))
   const logger = { ...silentLogger, warn: log, error: log }
-  const [ends, called, over, hang] = [[] as (() => unknown)[], deferred(), new AbortController(), new Promise<never>(() => {})]
+  const [ends, called, over, hang] = [
+    [] as (() => unknown)[],
+    Promise.withResolvers<void>(),
+    new AbortController(),
+    new Promise<never>(() => {}),
+  ]
   let isCalled = false
   const cell: Cell = {
     t,

@@ -5,7 +5,6 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createCache } from '../../../lib/features/cache/index.js'
 import { restoreBackup, writeBackup } from '../../../lib/index.js'
@@ -94,7 +93,7 @@ t.test('bad input is refused at the call, and fails no other call', async (t) =>
 t.test('callers share a load until its key is written', async (t) => {
   const peer = await startPeer(t, {})
   const cache = createCache<unknown>(peer, 'c')
-  const [slow, quitter] = [deferred<string>(), new AbortController()]
+  const [slow, quitter] = [Promise.withResolvers<string>(), new AbortController()]
   const aborted = cache.getOrSet('k', () => slow.promise, { signal: quitter.signal })
   await pass(10)
   const shared = createCache(peer, 'c').getOrSet('k', () => 'not loaded')
@@ -116,7 +115,7 @@ t.test('callers share a load until its key is written', async (t) => {
 
 t.test('a load that hangs gets no more callers after 10 s', async (t) => {
   const cache = createCache<string>(await startPeer(t, {}), 'c')
-  const hung = deferred<string>()
+  const hung = Promise.withResolvers<string>()
   const first = cache.getOrSet('k', () => hung.promise)
   await pass(10_100)
   t.equal(await cache.getOrSet('k', () => 'second'), 'second')

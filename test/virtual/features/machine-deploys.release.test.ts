@@ -5,7 +5,6 @@
  */
 import { cpSync } from 'node:fs'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import type { Peer, StateMachine } from '../../../lib/index.js'
 import { connect, createPeer, eventually, freePorts, freshDir, newToken, pass, type Teardown } from '../support.js'
@@ -261,7 +260,7 @@ t.test('a command that the leader cannot decode is written, unless most replicas
 t.test('a leader whose restore hangs blocks nobody', async (t) => {
   await using cluster = await deployment(t, [unversioned, unversioned, unversioned])
   const leader = await cluster.leader()
-  const [hung, resumed] = [deferred(), deferred()]
+  const [hung, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   cluster.app(leader).till.restore = () => {
     hung.resolve()
     return resumed.promise

@@ -5,7 +5,6 @@
  */
 import { once } from 'node:events'
 import t from 'tap'
-import { deferred } from '../../../lib/base/async/deferred.js'
 import { inlineDriver, type RuntimeDriver } from '../../../lib/index.js'
 import type { ExecOptions } from '../../../lib/model/tasks/task-io.js'
 import type { UnitEnd } from '../../../lib/runtime/drivers/driver.js'
@@ -42,7 +41,7 @@ async function setUp(t: Teardown, size = { managers: 1 }) {
     setBudgets: (budgets) => (far.budgets = [...budgets.values()]),
     prepare: async (task, signal) => {
       const unit = await inline.prepare(task, signal)
-      const [wait, evicted] = [unit.wait.bind(unit), deferred<UnitEnd>()]
+      const [wait, evicted] = [unit.wait.bind(unit), Promise.withResolvers<UnitEnd>()]
       far.evict = () => evicted.resolve({ code: 137, why: `evicted: a drain` })
       return Object.assign(unit, {
         wait: () => Promise.race([wait(), evicted.promise]),

@@ -2,7 +2,6 @@
  * Retries and failover for control API calls and streams over a link, which is an authenticated connection to a peer. A write
  * that may have been applied without a response fails with ERR_SKEIN_OUTCOME_UNKNOWN.
  */
-import { anySignal } from '../../../base/async/any-signal.js'
 import { AbortControllerPool } from '../../../base/async/cancellers.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
@@ -185,7 +184,7 @@ export class LinkCaller implements ControlCaller {
   async #hasBetter(link: Link, withinMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock, choice } = this.#deps
     const over = new AbortController()
-    const end = signal === undefined ? over.signal : anySignal([signal, over.signal])
+    const end = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal])
     const isFound = await Promise.race([choice.better(link), pause(clock, withinMs, end).then(() => false)])
     over.abort()
     return isFound
@@ -251,7 +250,7 @@ export class LinkCaller implements ControlCaller {
       moveIfDue()
     })
     try {
-      const either = signal === undefined ? elsewhere.signal : anySignal([signal, elsewhere.signal])
+      const either = signal === undefined ? elsewhere.signal : AbortSignal.any([signal, elsewhere.signal])
       for await (const item of link.stream(wireNameOf(method), envelope, { signal: either })) {
         yield item
         moveIfDue()

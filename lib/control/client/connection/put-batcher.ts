@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { queueMicrotask, realTimers } from '../../../base/timers.js'
 import { batchedPutBytesMax, batchedPutsMax } from '../../../protocol/contract/apps/kv.js'
@@ -27,7 +26,7 @@ type SharedHead = Pick<CallHead, 'deadlineMs' | 'namespace'>
 
 interface Waiting {
   readonly put: GatheredPut
-  readonly version: Deferred<unknown>
+  readonly version: PromiseWithResolvers<unknown>
 }
 
 /**
@@ -78,7 +77,7 @@ export class PutBatcher implements ControlCaller {
   }
 
   #add([requestId, key, value]: GatheredPut): Promise<unknown> {
-    const version = deferred<unknown>()
+    const version = Promise.withResolvers<unknown>()
     // The caller may reuse its buffer for the next put.
     if (this.#group?.puts.push({ put: [requestId, key, Buffer.from(value)], version }) === batchedPutsMax) this.#flush()
     return version.promise

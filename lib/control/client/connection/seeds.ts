@@ -1,6 +1,5 @@
 /** Resolves the addresses of a join string. Each host name expands to all its addresses and is resolved again periodically. */
 
-import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
@@ -49,7 +48,7 @@ export class SeedResolver {
    * @param waitMaxMs how long to wait for slow lookups
    */
   async list(waitMaxMs = waitMs): Promise<readonly string[]> {
-    const late = deferred()
+    const late = Promise.withResolvers<void>()
     const cancel = this.#clock.after(waitMaxMs, late.resolve)
     await Promise.race([Promise.all(this.#entries.map((entry) => this.#refresh(entry))), late.promise])
     cancel()

@@ -3,7 +3,6 @@
  * manager that serves a whole burst at once looks dead.
  */
 import { BoundedQueue } from '../../../base/async/bounded-queue.js'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
@@ -18,7 +17,7 @@ const batchCalls = 16
 const waitingMax = 100_000
 
 interface Waiting {
-  readonly admitted: Deferred<number>
+  readonly admitted: PromiseWithResolvers<number>
   readonly sinceMs: number
   readonly waitMs: number
 }
@@ -43,7 +42,7 @@ export class CallAdmission {
   enter(waitMs: number): Promise<number> | undefined {
     if (!this.#hasBacklog && this.#hasTime()) return void this.#start()
     this.#hasBacklog = true
-    const admitted = deferred<number>()
+    const admitted = Promise.withResolvers<number>()
     if (!this.#waiting.push({ admitted, sinceMs: this.#clock.now(), waitMs })) admitted.reject(overloaded())
     return admitted.promise
   }

@@ -86,7 +86,7 @@ function breaksConstraint({ store }: ControlDeps, node: Node, change: LabelChang
 
 async function inSlices<T>(work: Generator<void, T>, { clock }: ControlDeps, { deadlineMs, signal }: CallContext): Promise<T> {
   const endMs = clock.now() + deadlineMs
-  for (let fromMs = clock.now(); ; ) {
+  for (let fromMs = clock.now(); ;) {
     const next = work.next()
     if (next.done) return next.value
     if (clock.now() - fromMs < sliceMs) continue

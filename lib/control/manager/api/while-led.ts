@@ -1,6 +1,5 @@
 /** Ends a stream that a manager serves from its own tables, once that manager has had no leader for a while. */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { LeaderAbsence } from '../replica/leader-absence.js'
 
@@ -14,7 +13,7 @@ export async function* whileLed<Item>(
   // Release on abort too. If the reader abandons the generator between two items, `finally` never runs.
   signal?.addEventListener('abort', release, { once: true })
   try {
-    yield* open(signal === undefined ? leaderless.signal : anySignal([signal, leaderless.signal]))
+    yield* open(signal === undefined ? leaderless.signal : AbortSignal.any([signal, leaderless.signal]))
   } finally {
     release()
     signal?.removeEventListener('abort', release)

@@ -3,7 +3,6 @@
  * is in flight however many calls are rejected.
  */
 import { nanoid } from 'nanoid'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
@@ -30,7 +29,7 @@ const callersMax = 50
 interface Round {
   /** By caller, then by entry. */
   readonly callers: Map<string, Map<string, AuditFacts>>
-  readonly recorded: Deferred<void>
+  readonly recorded: PromiseWithResolvers<void>
 }
 
 export class RejectionRecorder {
@@ -46,7 +45,7 @@ export class RejectionRecorder {
   /** Resolves when the entry is in the trail, or a moment later if that takes long. Never rejects. */
   async add(fields: AuditFacts): Promise<void> {
     if (this.#stopping.signal.aborted) return
-    this.#next ??= { callers: new Map(), recorded: deferred() }
+    this.#next ??= { callers: new Map(), recorded: Promise.withResolvers<void>() }
     const { callers, recorded } = this.#next
     gather(callers, fields)
     if (!this.#isReporting) void this.#report()

@@ -1,4 +1,3 @@
-import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { type EventFacts, truncateEventText } from '../../../model/event.js'
@@ -134,7 +133,7 @@ export class EventRecorder {
   async #lastLines(task: Task): Promise<readonly string[]> {
     const { clock, agentLogs } = this.#deps
     const over = new AbortController()
-    const signal = anySignal([over.signal, this.loop.signal])
+    const signal = AbortSignal.any([over.signal, this.loop.signal])
     const lines: ExcerptLine[] = []
     const read = async (node: string): Promise<void> => {
       const request = { follow: false, tail: excerptSourceLines }

@@ -1,5 +1,4 @@
 import { abortable } from '../../../base/async/abort.js'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -40,7 +39,7 @@ export class PortWatch {
   readonly loop: ControllerLoop
   readonly #deps: PortWatchDeps
   /** By the id of each followed service. Resolves when the service, one of its tasks or a node changes. */
-  readonly #changed = new Map<string, Deferred<void>>()
+  readonly #changed = new Map<string, PromiseWithResolvers<void>>()
   /** The ids of the services to follow from the next round on. */
   readonly #due = new Set<string>()
 
@@ -88,7 +87,7 @@ export class PortWatch {
   async #follow(id: string): Promise<void> {
     const [{ store, clock }, { signal }] = [this.#deps, this.loop]
     for (let round = 0; !signal.aborted; round++) {
-      const changed = deferred()
+      const changed = Promise.withResolvers<void>()
       this.#changed.set(id, changed)
       await pause(clock, gatherMs, signal)
       const [view, service] = [store.view(), store.view().service(id)]

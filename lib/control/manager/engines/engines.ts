@@ -4,7 +4,6 @@
  */
 import * as v from 'valibot'
 import { abortable } from '../../../base/async/abort.js'
-import { anySignal } from '../../../base/async/any-signal.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { digestForm } from '../../../model/data/image.js'
@@ -245,7 +244,7 @@ export class NodeEngines {
     stop?: AbortSignal,
   ): Promise<EngineCalls[M][1]> {
     return await this.within(withinMs, async (overdue) => {
-      const signal = stop === undefined ? overdue : anySignal([overdue, stop])
+      const signal = stop === undefined ? overdue : AbortSignal.any([overdue, stop])
       try {
         return v.parse(
           responseSchemas[method],

@@ -1,5 +1,3 @@
-import { anySignal } from '../../../base/async/any-signal.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Store } from '../../../protocol/store/store.js'
@@ -22,8 +20,8 @@ export async function retireManager(
 ): Promise<void> {
   const isManager = (): boolean => store.view().node(id)?.role === 'manager'
   if (!isManager()) return
-  const done = deferred()
-  const over = signal === undefined ? term() : anySignal([term(), signal])
+  const done = Promise.withResolvers<void>()
+  const over = signal === undefined ? term() : AbortSignal.any([term(), signal])
   const onOver = (): void =>
     done.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined }))
   const message = `node ${name} is still a manager after ${deadlineMs} ms: raft lets it go once a majority of the managers has agreed. Try again`

@@ -3,7 +3,6 @@
  * The process that writes a backup requests its plan, then streams each volume through `backups.data`.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import type { Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
@@ -45,7 +44,7 @@ export function offSiteHandlers(
     },
     async *'backups.files'(files, { signal }) {
       if (!deps.leading()) throw deps.notLeader()
-      yield* archiveFiles(deps, files, anySignal([deps.term(), signal ?? []].flat()))
+      yield* archiveFiles(deps, files, AbortSignal.any([deps.term(), signal ?? []].flat()))
     },
     // Records a backup that a client has written. `once` skips a retried request that was already executed.
     'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>

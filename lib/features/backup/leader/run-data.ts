@@ -7,7 +7,6 @@
  * move, restore or snapshot of such data.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
@@ -82,7 +81,7 @@ export class BackupRunData {
   async *read(name: string, mustCopy: boolean, stop: AbortSignal | undefined): AsyncGenerator<GroupItem> {
     const { store, leading, term, notLeader } = this.#deps
     if (!leading()) throw notLeader()
-    const [signal, ids] = [anySignal([term(), stop ?? []].flat()), [] as string[]]
+    const [signal, ids] = [AbortSignal.any([term(), stop ?? []].flat()), [] as string[]]
     try {
       const group = await this.#settledGroup(name, signal)
       const { names, choice } = readingOf(store.view(), name, group)

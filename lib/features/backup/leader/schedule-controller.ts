@@ -3,7 +3,6 @@
  * Between backups, the leader lists the target, verifies the latest backup, and deletes expired ones.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import { dayMs } from '../../../base/clock.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
@@ -51,7 +50,7 @@ export function backupScheduleController(deps: FeatureDeps, requests: WorkProgre
         if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
       })
       try {
-        const round = new ScheduleRound(deps, schedule, requests, anySignal([signal, replaced.signal]))
+        const round = new ScheduleRound(deps, schedule, requests, AbortSignal.any([signal, replaced.signal]))
         await round.check({ mayPrune: untilRunMs <= 0 && (await round.run()) })
         checkAtMs = clock.now() + checkIntervalMs
       } catch (error) {

@@ -6,7 +6,6 @@
  */
 import { randomUUID } from 'node:crypto'
 import { abortable } from '../../../base/async/abort.js'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { toBytes } from '../../../base/bytes.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
@@ -89,7 +88,7 @@ export async function callBeforeDeadline<T>(
 ): Promise<T> {
   const late = new AbortController()
   const cancel = clock.after(0.9 * context.deadlineMs, () => late.abort())
-  const signal = anySignal([late.signal, context.signal ?? []].flat())
+  const signal = AbortSignal.any([late.signal, context.signal ?? []].flat())
   try {
     return await abortable(work(signal), signal, 'the request to the target') // a hung mount ignores the signal
   } catch (error) {

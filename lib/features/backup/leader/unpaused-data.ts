@@ -8,7 +8,6 @@
 
 import { createHash, randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
@@ -135,7 +134,7 @@ export class UnpausedData {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey, env } as const
     const silenceMs = service.namespace === undefined ? timeoutMs : tenantSilenceMs
     const output = limited(
-      commandOutput(clock, timeoutMs, (over) => callTask(node.id, task, request, anySignal([signal, over])), silenceMs),
+      commandOutput(clock, timeoutMs, (over) => callTask(node.id, task, request, AbortSignal.any([signal, over])), silenceMs),
     )
     // The path in the container to which a file that identifies a database would be restored, if the archive has one.
     let marker: string | undefined
@@ -208,7 +207,7 @@ export class UnpausedData {
     const { engines, callTask } = this.#deps
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     return await engines.within(inspectTimeoutMs, async (overdue) => {
-      for await (const response of callTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
+      for await (const response of callTask?.(node.id, task, request, AbortSignal.any([signal, overdue])) ?? [])
         if (response.type === 'exit') return response.code
       return undefined
     })

@@ -3,7 +3,6 @@
  * encryption key for a schedule. The target is the bucket or directory that stores the backups. Loaded on first use.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/required-defined.js'
@@ -45,7 +44,7 @@ export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, op
   rejectUnknownOptions(flow.name, input, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, location, late] = [deps, resolveTarget(input), new AbortController()]
   const { key, warnings } = await keyFor(deps, { ...location, passphrase: input.passphrase }, o)
-  const signal = anySignal([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
+  const signal = AbortSignal.any([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {
     const target = openTarget(location, clock)
@@ -111,7 +110,7 @@ export async function scheduleBackups(deps: ClientDeps, spec: BackupScheduleSpec
 async function keyFor({ call, clock }: ClientDeps, { passphrase, ...location }: SealedTarget, o: Call | undefined) {
   const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
   const cancel = clock.after(inspectTimeoutMs, () => late.abort())
-  const signal = anySignal([late.signal, o?.signal ?? []].flat())
+  const signal = AbortSignal.any([late.signal, o?.signal ?? []].flat())
   // Errors from the target are ignored here, because the first write reports them.
   const findKey = async () => earlierKey(openTarget(location, clock), cluster, { passphrase, signal })
   const earlier = await findKey().catch(() => undefined)

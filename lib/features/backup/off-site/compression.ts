@@ -25,7 +25,7 @@ export class Compressor {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + blockBytes - this.#filledBytes)
       this.#filling.set(part, this.#filledBytes)
       this.#filledBytes += part.length

@@ -67,7 +67,7 @@ export class ObjectWriter {
 
   async #store(bytes: Uint8Array): Promise<void> {
     this.#stream.storedBytes += bytes.length
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       this.#object ??= { sealer: sealer(this.#to.key, this.#to.head + objectName(this.#next)), sizeBytes: 0 }
       const part = bytes.subarray(at, at + objectBytes - this.#object.sizeBytes)
       this.#object.sealer.add(part)

@@ -3,7 +3,6 @@
  * an unencrypted header (the head), numbered encrypted objects, and a manifest that describes them.
  */
 import { assert } from '../../../base/assert.js'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
@@ -243,7 +242,7 @@ async function* readAhead(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array> {
   const [left, ahead] = [new AbortController(), [] as Promise<Uint8Array>[]]
-  const over = signal === undefined ? left.signal : anySignal([signal, left.signal])
+  const over = signal === undefined ? left.signal : AbortSignal.any([signal, left.signal])
   // These buffers are reused in rotation. New ones would pile up until a full garbage collection, and memory use would grow with
   // the backup's size.
   const buffers = names.slice(0, aheadMax + 1).map(() => Buffer.allocUnsafeSlow(objectBytes + sealBytes))

@@ -136,7 +136,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
     async list(folder, signal) {
       const { parseListPage } = await loadResponses()
       const [found, tokens] = [[] as StoredObject[], new Set<string>()]
-      for (let token: string | undefined = ''; token !== undefined; ) {
+      for (let token: string | undefined = ''; token !== undefined;) {
         if (tokens.has(token)) throw targetFault(url, 'the server repeats a page of its list; check its log')
         tokens.add(token)
         const path: string = `?list-type=2&prefix=${escaped(prefix + folder)}${token && `&continuation-token=${escaped(token)}`}`

@@ -6,7 +6,6 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { toBytes } from '../../../base/bytes.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -74,7 +73,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   )
   const head = headLine({ run, release: releaseVersion, level: plan.level, origin: plan.origin, salt, check })
   const over = new AbortController()
-  const signal = anySignal([deps.signal, over.signal])
+  const signal = AbortSignal.any([deps.signal, over.signal])
   const putHead = (to: ObjectStore) => to.put(keyOf(run, headName), [toBytes(head)], signal)
   await deps.begin?.(run)
   await putHead(target)
@@ -174,7 +173,7 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
   const all = [...new Map([...first.bindings, ...second.bindings].map((each) => [each.binding, each])).values()]
   const failed = new AbortController()
-  const deps = { ...outer, signal: anySignal([outer.signal, failed.signal]) }
+  const deps = { ...outer, signal: AbortSignal.any([outer.signal, failed.signal]) }
 
   async function save(data: RunBinding, writer: ObjectWriter): Promise<void> {
     const [{ binding, namespace, name }, group] = [data, all.indexOf(data)]

@@ -4,7 +4,6 @@
  * deletes unneeded files.
  */
 import { whenAborted } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -45,7 +44,7 @@ export class BlobController {
   readonly #swept = new Map<string, string>()
   readonly #sweeping = new Set<string>()
   readonly #limit = limitConcurrency(sweepsAtOnceMax)
-  #changed = deferred()
+  #changed = Promise.withResolvers<void>()
   /** False until the first blob appears. Until then no node is asked anything. */
   #isActive: boolean
   /** The blob records as of the last round. */
@@ -124,7 +123,7 @@ export class BlobController {
     this.uploads.prune()
     if (view.blobCount() > 0) this.loop.wake(Math.min(sweepEveryMs, Math.max(gatherMs, dueAtMs - nowMs)))
     this.#changed.resolve()
-    this.#changed = deferred()
+    this.#changed = Promise.withResolvers<void>()
   }
 
   /**

@@ -73,7 +73,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
     'blobs.write': ({ digest, offset, data }, { namespace }) =>
       deps.blobController().uploads.write(namespace, digest, offset, data),
     'blobs.await': async ({ digests }, { namespace }) => {
-      for (const endMs = clock.now() + awaitMs; ; ) {
+      for (const endMs = clock.now() + awaitMs; ;) {
         const response = replicationStateOf(deps, digests, namespace)
         if (response.state === 'safe' || response.state === 'lost' || clock.now() >= endMs) return response
         await settlesWithin(deps.blobController().changed, clock, endMs - clock.now())

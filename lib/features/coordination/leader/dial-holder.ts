@@ -3,7 +3,6 @@
  * node. That decides whether the queue jobs of an expired lease stay reserved for the holder for a while.
  */
 
-import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import type { DialResult } from '../../../control/dispatcher/exit-probes.js'
 import type { MembershipView } from '../../../control/dispatcher/index.js'
@@ -21,7 +20,7 @@ export interface DialDeps {
 const dialWithinMs = 200
 
 export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>, address: string): Promise<DialResult> {
-  const late = deferred<DialResult>()
+  const late = Promise.withResolvers<DialResult>()
   const cancel = stallTolerantTimeout(clock, dialWithinMs, () => late.resolve('silent'))
   return await Promise.race([dial(address), late.promise]).finally(cancel)
 }

@@ -5,8 +5,6 @@
  * Renewals are kept only in memory, so a new leader gives every lease its full time again.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { queueMicrotask } from '../../../base/timers.js'
@@ -137,7 +135,7 @@ export class LeaseController implements Controller {
     signal?.addEventListener('abort', broke)
     try {
       while (tracked.feed === feed) {
-        const woken = deferred()
+        const woken = Promise.withResolvers<void>()
         feed.wake = woken.resolve
         for (const ticket of feed.unsent) {
           feed.unsent.delete(ticket)
@@ -261,7 +259,7 @@ export class LeaseController implements Controller {
         return
       } catch {
         // Raft is busy or has no quorum. If the term ends, the next leader takes over.
-        await pause(clock, endRetryMs, anySignal([this.#stopping.signal]))
+        await pause(clock, endRetryMs, AbortSignal.any([this.#stopping.signal]))
       }
     }
   }

@@ -1,5 +1,4 @@
 import { whenAborted } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 
 /**
  * The leader's end of a stream to a queue's worker or subscriber. Each `poke` makes it compute and send an item. Pokes that
@@ -33,7 +32,7 @@ export class WakeFeed {
           yield item()
           continue
         }
-        const woken = deferred()
+        const woken = Promise.withResolvers<void>()
         this.#wake = woken.resolve
         await woken.promise
       }

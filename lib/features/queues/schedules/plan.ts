@@ -30,7 +30,7 @@ export function firstDueMs(
   next = nextCronMs,
 ): number | undefined {
   if (!('cron' in timing)) return nowMs + timing.everyMs
-  for (let afterMs = nowMs; ; ) {
+  for (let afterMs = nowMs; ;) {
     const dueMs = next(timing.cron, timing.timezone, afterMs)
     const span = dueMs === undefined ? undefined : spanAround(used, dueMs)
     if (span === undefined) return dueMs

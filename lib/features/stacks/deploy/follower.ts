@@ -73,7 +73,7 @@ export class ReleaseFollower {
     readonly showsProofs?: boolean
   }): Promise<ReleaseReading> {
     const report = this.#report
-    for (let reading = await this.#read(); ; ) {
+    for (let reading = await this.#read(); ;) {
       // `run` has the planned steps, and one result for each finished step. It is absent until the release is submitted.
       const { run } = reading
       if (run === undefined && reading.outcome !== 'under-way') return this.#recordServices(reading)

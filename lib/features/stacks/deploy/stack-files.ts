@@ -8,7 +8,6 @@
 
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { localPath, relative, resolve } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -83,7 +82,7 @@ export async function sendFiles(flow: Workflow<StackEvent>, uploads: StackFiles[
     if (await reserveUpload(flow.calls, upload, flow.call)) continue
     const onProgress = (doneBytes: number, sizeBytes: number): void =>
       flow.emit({ type: 'transfer', service, what: upload.folder.name, doneBytes, sizeBytes })
-    await sendUpload(flow.cluster.blobs, upload, { signal: anySignal(signals), onProgress }).catch((error: unknown) => {
+    await sendUpload(flow.cluster.blobs, upload, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {
       flow.throwIfOver()
       throw error
     })

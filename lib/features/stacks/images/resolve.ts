@@ -5,7 +5,6 @@
 
 import { existsSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -180,7 +179,7 @@ async function build(
   const { remainingMs: timeoutMs = timerMaxMs, call, clock } = flow
   const late = new AbortController()
   const cancel = clock.after(Math.min(timeoutMs + buildGraceMs, timerMaxMs), () => late.abort())
-  const signal = call.signal === undefined ? late.signal : anySignal([call.signal, late.signal])
+  const signal = call.signal === undefined ? late.signal : AbortSignal.any([call.signal, late.signal])
   try {
     return await flow.cluster.images.build(spec, {
       ...withFence({ signal }, fence),

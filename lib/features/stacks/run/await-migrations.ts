@@ -3,7 +3,6 @@
  * services start. The updates of those services are "held" (not written) until this step passes.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { awaitedVersions, type MigrationStep } from '../../../model/stacks/release-run.js'
@@ -50,7 +49,7 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
     }
     const changed = new AbortController()
     const unsubscribe = store.onWrite(['service'], () => changed.abort())
-    await pause(clock, pollMs, anySignal([changed.signal, ...(call.signal ? [call.signal] : [])])).finally(unsubscribe)
+    await pause(clock, pollMs, AbortSignal.any([changed.signal, ...(call.signal ? [call.signal] : [])])).finally(unsubscribe)
   }
 }
 

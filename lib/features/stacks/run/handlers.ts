@@ -4,7 +4,6 @@
  * "overtaken", and rejected, once a later one has written.
  */
 
-import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { withoutUndefined } from '../../../base/required-defined.js'
@@ -127,7 +126,7 @@ export function releaseRunHandlers({
       const all = () => view().releasesOf(stackIn(stack, context))
       const find = () => all().findLast(({ id, number }) => ref === undefined || ref === id || ref === number)
       if (from !== undefined && !hasUpdates(find(), from)) {
-        const changed = deferred()
+        const changed = Promise.withResolvers<void>()
         const unsubscribe = store.onWrite(['release'], () => hasUpdates(find(), from) && changed.resolve())
         await settlesWithin(changed.promise, clock, Math.min(pollMs, context.deadlineMs / 2)).finally(unsubscribe)
       }

@@ -8,7 +8,6 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { anySignal } from '../../../base/async/any-signal.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
@@ -87,7 +86,7 @@ export async function runBefore(
   await engines.within(timeoutMs, async (overdue) => {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     try {
-      for await (const response of callTask(from.node, task, request, anySignal([signal, overdue]))) {
+      for await (const response of callTask(from.node, task, request, AbortSignal.any([signal, overdue]))) {
         if (response.type === 'exit') code = response.code
         if (response.type === 'output' && response.stream === 'stderr')
           last = Buffer.from(response.data).toString().trim().slice(-150)
@@ -142,7 +141,7 @@ export async function runPass(
     engineCallTimeoutMs,
     signal,
   )
-  for (let lastBytes = 0; ; ) {
+  for (let lastBytes = 0; ;) {
     const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.call(
       to.node,
       'readPass',

@@ -3,7 +3,6 @@
  * audit every call as that key. Such a session never uses the server's own credentials.
  */
 import { setMaxListeners } from 'node:events'
-import { anySignal } from '../../../base/async/any-signal.js'
 import { type Clock, dayMs } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -69,7 +68,7 @@ export class KeySessions {
     let client: (Cluster & AsyncDisposable) | undefined
     this.#attempts++
     try {
-      const signal = anySignal([ended.signal, this.#stopping.signal])
+      const signal = AbortSignal.any([ended.signal, this.#stopping.signal])
       client = await this.#connect(accessToken, signal)
       const key = await client.access.self({ signal })
       if (key === undefined)

@@ -15,7 +15,6 @@ import {
   MessageType,
   type Room,
 } from 'socket.io-adapter'
-import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause, settlesWithin } from '../../../base/pause.js'
 import { systemClock } from '../../../base/system.js'
@@ -198,7 +197,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
     }
     if (!hasAck) return await this.#emitAfterGreeting(event)
     this.#greetIfCutOff()
-    const responded = deferred()
+    const responded = Promise.withResolvers<void>()
     const failure = this.#confirm(responded.promise).catch((error: unknown) => error)
     const finish: Acknowledge = (error, responses) => {
       responded.resolve()

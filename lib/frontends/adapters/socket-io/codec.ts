@@ -44,7 +44,7 @@ export function encodeMessage(message: object, bytesMax: number, what: string): 
 /** Undefined if the bytes are not a message. */
 export function decodeMessage(bytes: Buffer): unknown {
   const sections: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const start = at + lengthBytes
     if (start > bytes.length) return undefined
     at = start + bytes.readUInt32BE(at)

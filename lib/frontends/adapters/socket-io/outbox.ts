@@ -3,7 +3,6 @@
  * flight, so that a burst does not overflow the topic's buffers.
  */
 
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/system.js'
 import { backlogBytesOf } from '../../../model/apps/topic-backlog.js'
@@ -15,7 +14,7 @@ interface Unsent {
   readonly part: MessagePart
   readonly addedMs: number
   /** Shared by the parts of a message. */
-  readonly sent: Deferred<void>
+  readonly sent: PromiseWithResolvers<void>
 }
 
 /** Beyond this, further messages are refused. It is about 100,000 small messages. */
@@ -51,7 +50,7 @@ export class AdapterOutbox {
       const message = `${unsentBytesMax} bytes are still unsent, so a message did not reach the other servers; emit more slowly`
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'unsent messages' })
     }
-    const [addedMs, sent] = [this.#nowMs(), deferred()]
+    const [addedMs, sent] = [this.#nowMs(), Promise.withResolvers<void>()]
     for (const part of splitMessage(this.#from, ++this.#serial, bytes)) {
       this.#unsent.push({ topic, part, addedMs, sent })
       this.#unsentBytes += backlogBytesOf(part)

@@ -75,7 +75,7 @@ async function top(session: CliSession, what: TopSubject | undefined, flags: Top
  * ones.
  */
 async function* frames({ deps, signal }: CliSession, first: TopFrame, read: () => Promise<TopFrame>): AsyncGenerator<TopFrame> {
-  for (let frame = first; !signal.aborted; ) {
+  for (let frame = first; !signal.aborted;) {
     yield frame
     await pause(deps.clock, refreshMs, signal)
     if (!signal.aborted)

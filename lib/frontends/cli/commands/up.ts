@@ -5,7 +5,6 @@
 
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
-import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { debugLogger, logLine } from '../../../base/loggers.js'
@@ -143,7 +142,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
   // Hide the join token from the process list, which every user of this host can read.
   if (options.join !== undefined) deps.setTitle('skein up')
   const format = options.format === 'json' || options.format === 'jsonl' ? 'json' : 'text'
-  const signalled = deferred<CliSignal>()
+  const signalled = Promise.withResolvers<CliSignal>()
   const starting = new AbortController()
   const ended = new AbortController()
   let isRunning = false

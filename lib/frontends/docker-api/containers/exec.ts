@@ -1,7 +1,6 @@
 /** `docker exec`: creates, starts, resizes and inspects a command in a task on any node. */
 import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { abortable } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import { boolean, integer, listOf, type Read, string, struct } from '../decode.js'
@@ -57,7 +56,7 @@ export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readon
           `exec command ${exec.id} ${exec.state === 'running' ? 'is already running' : 'has already run'}`,
         )
       exec.size = sizeOf(ConsoleSize) ?? exec.size
-      const client = deferred<Attached | undefined>()
+      const client = Promise.withResolvers<Attached | undefined>()
       const { ended } = await start(deps, exec, client.promise, Detach ? deps.stopping : signal)
       if (Detach) {
         client.resolve(undefined)
@@ -121,7 +120,7 @@ async function start(
   signal: AbortSignal,
 ): Promise<{ readonly ended: Promise<void> }> {
   const { attached, hasTerminal } = exec
-  const started = deferred()
+  const started = Promise.withResolvers<void>()
   const items = new PassThrough({ objectMode: true, highWaterMark: 1 })
   const show = async (stream: 'stdout' | 'stderr', data: Uint8Array): Promise<void> => {
     const to = await abortable(client, signal, 'exec')

@@ -64,13 +64,11 @@ export interface KeyLifetime {
 
 /** A condition on a key's version or value. A transaction writes only if all its conditions hold. */
 export type KeyCheck =
-  | { readonly key: string; readonly version: Version | 'absent' }
-  | { readonly key: string; readonly value: Uint8Array | string }
+  { readonly key: string; readonly version: Version | 'absent' } | { readonly key: string; readonly value: Uint8Array | string }
 
 /** A put or a delete within `kv.transaction`. */
 export type KeyWrite =
-  | ({ readonly key: string; readonly value: Uint8Array | string } & KeyLifetime)
-  | { readonly key: string; readonly delete: true }
+  ({ readonly key: string; readonly value: Uint8Array | string } & KeyLifetime) | { readonly key: string; readonly delete: true }
 
 /** `version` is the position in the stream, as in `Change`. */
 export type KeyChange =

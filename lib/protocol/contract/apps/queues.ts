@@ -229,8 +229,7 @@ export type Revocation = readonly [id: string, turn: string, reason: 'cancelled'
  * @internal
  */
 export type WorkerNotice =
-  | boolean
-  | { readonly isReady: boolean; readonly revoked: readonly Revocation[]; readonly leaseMs?: number }
+  boolean | { readonly isReady: boolean; readonly revoked: readonly Revocation[]; readonly leaseMs?: number }
 
 /** `gone`: the job is not kept. A completed job with `error` has lost its result. @internal */
 export interface JobEnding {

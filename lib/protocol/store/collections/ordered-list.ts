@@ -64,7 +64,7 @@ export class OrderedList<Item extends Key, Key = Item> {
   /** The first chunk whose last item is not before `key`. */
   #chunkOf(key: Key): number {
     let low = 0
-    for (let high = this.#chunks.length; low < high; ) {
+    for (let high = this.#chunks.length; low < high;) {
       const middle = (low + high) >>> 1
       const chunk = this.#chunks[middle] as Item[]
       if (this.#compare(chunk[chunk.length - 1] as Item, key) < 0) low = middle + 1
@@ -75,7 +75,7 @@ export class OrderedList<Item extends Key, Key = Item> {
 
   #indexIn(chunk: readonly Item[], key: Key): number {
     let low = 0
-    for (let high = chunk.length; low < high; ) {
+    for (let high = chunk.length; low < high;) {
       const middle = (low + high) >>> 1
       if (this.#compare(chunk[middle] as Item, key) < 0) low = middle + 1
       else high = middle

@@ -5,7 +5,6 @@
  */
 
 import { BoundedQueue } from '../../../base/async/bounded-queue.js'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { SharedIntervals } from '../../../base/async/shared-intervals.js'
 import type { Clock } from '../../../base/clock.js'
 import { canSee, type Visibility } from '../../../model/tenants/namespace.js'
@@ -139,7 +138,7 @@ class Watcher {
   #needsResync = false
   #isMarkDue = true
   #isEnding = false
-  #waiting: Deferred<void> | undefined
+  #waiting: PromiseWithResolvers<void> | undefined
 
   constructor(
     kinds: readonly WatchedRowKind[] | undefined,
@@ -234,7 +233,7 @@ class Watcher {
   }
 
   woken(): Promise<void> {
-    this.#waiting ??= deferred()
+    this.#waiting ??= Promise.withResolvers<void>()
     return this.#waiting.promise
   }
 

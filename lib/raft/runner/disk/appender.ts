@@ -3,7 +3,6 @@
  * record that makes a snapshot file the current snapshot.
  */
 import { assert } from '../../../base/assert.js'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import type { HardState, MemoryStorage, Message, Snapshot } from '../../core/index.js'
 import type { RaftDisk, SnapshotMeta, WalBatch } from '../../wal/index.js'
@@ -33,7 +32,7 @@ type Job =
   | Append
   | { readonly type: 'mark'; readonly meta: SnapshotMeta }
   /** Makes the current commit index durable. */
-  | { readonly type: 'commit'; readonly done: Deferred<void> }
+  | { readonly type: 'commit'; readonly done: PromiseWithResolvers<void> }
 
 /**
  * The log writer. At most one write is in flight, and the next write takes everything queued meanwhile (group commit without a
@@ -47,7 +46,7 @@ export class Appender {
   readonly #fsyncSeconds = new SummaryCollector()
   #queue: Job[] = []
   /** Resolves with the next push, if anything waits for one. */
-  #pushed: Deferred<void> | undefined
+  #pushed: PromiseWithResolvers<void> | undefined
   #busy = false
   #running: Promise<void> | undefined
   #stopped = false
@@ -109,7 +108,7 @@ export class Appender {
    * index, it would wait forever for the removed voter's vote.
    */
   committed(): Promise<void> {
-    const done = deferred()
+    const done = Promise.withResolvers<void>()
     if (this.#stopped) return Promise.resolve()
     this.#queue.push({ type: 'commit', done })
     this.kick()
@@ -260,7 +259,7 @@ export class Appender {
       while (!isOver && !this.#stopped) {
         const appends = this.#takeAppends()
         if (appends.length === 0) {
-          this.#pushed = deferred()
+          this.#pushed = Promise.withResolvers<void>()
           await Promise.race([over, this.#pushed.promise])
           continue
         }

@@ -1,4 +1,3 @@
-import { deferred } from '../../../base/async/deferred.js'
 import { raceLasting } from '../../../base/async/race-lasting.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -19,7 +18,7 @@ export interface TakeoverWatch {
  * @throws {SkeinError} ERR_SKEIN_TIMEOUT
  */
 export async function waitForTakeover({ to, timeoutMs, clock, observe, over }: TakeoverWatch): Promise<void> {
-  const { promise, resolve, reject } = deferred()
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
   const unsubscribe = observe((event) => {
     if (event.type === 'role' && event.leader === to) resolve()
   })

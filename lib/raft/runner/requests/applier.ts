@@ -96,7 +96,7 @@ export class Applier {
   }
 
   #runSlice(untilMs: number): boolean {
-    for (let count = 0; this.#queue.length > 0; ) {
+    for (let count = 0; this.#queue.length > 0;) {
       const head = this.#queue[0] as Message
       while (this.#done < head.entries.length) {
         // Check the time after every entry, because a single command may change thousands of rows.

@@ -1,4 +1,3 @@
-import { deferred } from '../../../base/async/deferred.js'
 import type { ReadState } from '../../core/index.js'
 
 /** A read expires once both have passed. A stalled process counts no ticks, so it does not take its stall for a lost quorum. */
@@ -39,7 +38,7 @@ export class PendingReads {
 
   /** @param index The read index, if already known. */
   wait(deadline: ReadDeadline, signal: AbortSignal | undefined, aborted: () => unknown, index?: number): Promise<void> {
-    const { promise, resolve, reject } = deferred()
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
     const waiter: Waiter = {
       round: 0,
       index,

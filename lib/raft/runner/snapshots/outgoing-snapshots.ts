@@ -5,8 +5,6 @@
 import createDebug from 'debug'
 import { assert } from '../../../base/assert.js'
 import { abortable } from '../../../base/async/abort.js'
-import { anySignal } from '../../../base/async/any-signal.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -158,7 +156,7 @@ export class OutgoingSnapshots {
   async #round({ to, sending, pieces, digest, offer, reader }: Round): Promise<void> {
     const { signal: abortSignal } = sending.abort
     const broken = new AbortController()
-    const signal = anySignal([abortSignal, broken.signal])
+    const signal = AbortSignal.any([abortSignal, broken.signal])
     const underWay = new Set<Promise<void>>()
     let isOver = false
     /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */
@@ -214,7 +212,7 @@ export class OutgoingSnapshots {
   }
 
   async #pause(delayMs: number, signal: AbortSignal): Promise<void> {
-    const over = deferred()
+    const over = Promise.withResolvers<void>()
     const cancel = this.#parts.clock.after(delayMs, over.resolve)
     const aborted = (): void => over.reject(signal.reason)
     signal.addEventListener('abort', aborted, { once: true })

@@ -1,5 +1,4 @@
 import createDebug from 'debug'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
@@ -73,13 +72,13 @@ export class Snapshotter {
   #underWay = false
   #saving: Promise<void> = Promise.resolve()
   /** The chunk that is waited for. */
-  #next: Deferred<IteratorResult<Uint8Array>> | undefined
-  #paused: Deferred<SnapshotChunks> | undefined
+  #next: PromiseWithResolvers<IteratorResult<Uint8Array>> | undefined
+  #paused: PromiseWithResolvers<SnapshotChunks> | undefined
   #stopped = false
   /** Requests for a snapshot that has not started yet. */
-  #requested: Deferred<number>[] = []
+  #requested: PromiseWithResolvers<number>[] = []
   /** Requests waiting for the snapshot in progress. */
-  #awaiting: Deferred<number>[] = []
+  #awaiting: PromiseWithResolvers<number>[] = []
   taken = 0
   failures = 0
   /** Why the last snapshot failed, until one succeeds. */
@@ -102,7 +101,7 @@ export class Snapshotter {
         }),
       )
     }
-    const request = deferred<number>()
+    const request = Promise.withResolvers<number>()
     this.#requested.push(request)
     this.#nextIndex = 0
     return request.promise
@@ -146,7 +145,7 @@ export class Snapshotter {
   /** Pauses only the applying of entries. Heartbeats, votes and appends go on. */
   #whilePaused(captured: Promise<SnapshotChunks>): Promise<SnapshotChunks> {
     const { applier, clock, wake } = this.#parts
-    const paused = deferred<SnapshotChunks>()
+    const paused = Promise.withResolvers<SnapshotChunks>()
     const cancel = clock.after(pauseMsMax, () => paused.reject(new Error(`snapshot did not finish within ${pauseMsMax} ms`)))
     applier.isPaused = true
     this.#paused = paused
@@ -268,7 +267,7 @@ export class Snapshotter {
     try {
       while (!this.#stopped) {
         const chunk = Promise.resolve(source.next())
-        const next = deferred<IteratorResult<Uint8Array>>()
+        const next = Promise.withResolvers<IteratorResult<Uint8Array>>()
         this.#next = next
         chunk.then(next.resolve, next.reject)
         const { done, value } = await next.promise

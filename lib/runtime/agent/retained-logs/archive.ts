@@ -190,7 +190,7 @@ export class LogArchive {
     const { store, bytesMax } = this.options
     const logs = this.#logsOf(service)
     const fullBytes = Math.min(segmentBytesMax, bytesMax / segmentsMin)
-    for (let rest = all; rest.length > 0; ) {
+    for (let rest = all; rest.length > 0;) {
       const segment = await this.#segmentFor(service, task, rest, fullBytes)
       const records = rest.subarray(0, cutOf(rest, fullBytes - segment.sizeBytes))
       rest = rest.subarray(records.length)

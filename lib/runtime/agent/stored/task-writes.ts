@@ -4,7 +4,6 @@
  * and reports their exits.
  */
 
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { noTaskRows, type StoredTask, type TaskRows } from './task-db.js'
@@ -20,7 +19,7 @@ const waitMaxMs = 2_000
 export class TaskWrites {
   readonly #options: TaskWritesOptions
   #overdueWrites = 0
-  #hold: Deferred<void> | undefined
+  #hold: PromiseWithResolvers<void> | undefined
 
   constructor(options: TaskWritesOptions) {
     this.#options = options
@@ -28,7 +27,7 @@ export class TaskWrites {
 
   /** Keeps tasks from starting, because the leader may have given them to other nodes meanwhile. */
   holdStarts(): void {
-    this.#hold ??= deferred()
+    this.#hold ??= Promise.withResolvers<void>()
   }
 
   releaseStarts(): void {

@@ -10,7 +10,7 @@ const valueLengthMax = 64
 /** Adds up all series of that name, whatever their labels. Other lines are not checked. The time is linear in the text. */
 export function gaugeIn(text: string, name: string): GaugeReading {
   let sum: number | undefined
-  for (let at = text.indexOf(name); at >= 0; ) {
+  for (let at = text.indexOf(name); at >= 0;) {
     const end = text.indexOf('\n', at)
     const line = text.slice(text.lastIndexOf('\n', at) + 1, end < 0 ? undefined : end).trim()
     at = end < 0 ? -1 : text.indexOf(name, end + 1)

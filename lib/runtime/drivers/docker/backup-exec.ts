@@ -1,7 +1,6 @@
 /** Runs a backup command in a container, so that none of its output is lost and none of its processes stays behind. */
 
 import { randomUUID } from 'node:crypto'
-import { deferred } from '../../../base/async/deferred.js'
 import type { ExecOptions } from '../../../model/tasks/task-io.js'
 import { killChildrenFirst } from './kill-exec.js'
 
@@ -43,7 +42,7 @@ export async function execBackup(exec: Exec, key: string, command: readonly stri
   if (cleared !== 0) throw new Error(`a backup command needs /bin/sh in the container, which exited with code ${cleared}`)
 
   const value = `${key}-${randomUUID()}`
-  const [marker, over] = [Buffer.from(`\x01${value}`), deferred()]
+  const [marker, over] = [Buffer.from(`\x01${value}`), Promise.withResolvers<void>()]
   let [buffered, isComplete] = [Buffer.alloc(0), false]
   const onOutput: ExecOptions['onOutput'] = (stream, data) => {
     if (stream === 'stderr') return options.onOutput?.(stream, data)

@@ -4,7 +4,6 @@
  */
 import { addAbortSignal } from 'node:stream'
 import { abortable } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned } from '../driver.js'
 import type { LogStore } from '../log-store.js'
@@ -31,10 +30,10 @@ export class ContainerLog {
   readonly #container: LogSource
   readonly #task: Assigned
   readonly #logStore: LogStore
-  readonly #readable = deferred()
+  readonly #readable = Promise.withResolvers<void>()
   readonly #followers = new Set<LogFollower>()
   /** Resolves with true when the container is next found running, and with false once its task has ended. */
-  #runsAgain = deferred<boolean>()
+  #runsAgain = Promise.withResolvers<boolean>()
   #taskLog: TaskLog | undefined
   #isClosed = false
   #isRemoved = false
@@ -54,7 +53,7 @@ export class ContainerLog {
   /** The engine ends a followed log when the container exits. After `docker restart`, this makes the readers ask again. */
   resume(): void {
     this.#runsAgain.resolve(true)
-    this.#runsAgain = deferred()
+    this.#runsAgain = Promise.withResolvers()
   }
 
   async *read(options: LogOptions): AsyncGenerator<UnitLogLine, void> {
@@ -122,7 +121,7 @@ export class ContainerLog {
   async *#read(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
     if (!options.follow) return yield* this.#fromEngine(options)
     const { tail: _, ...untailed } = options
-    for (let wanted = options; ; ) {
+    for (let wanted = options; ;) {
       const [runsAgain, openedMs] = [this.#runsAgain.promise, Date.now()]
       let nextMs = 0
       for await (const batch of this.#followRun(wanted)) {

@@ -6,8 +6,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
-import { anySignal } from '../../../base/async/any-signal.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { driverPhrases, legacyTaskText } from '../../../model/legacy-text/tasks.js'
@@ -83,7 +81,7 @@ export class ContainerUnit implements Unit {
   readonly #parts: ContainerParts
   readonly #log: ContainerLog
   readonly #disk = new DiskWaits()
-  readonly #ended = deferred<UnitEnd>()
+  readonly #ended = Promise.withResolvers<UnitEnd>()
   #inspected: Inspected | undefined
   #starting: Promise<void> | undefined
   readonly #stopping = new AbortController()
@@ -101,7 +99,7 @@ export class ContainerUnit implements Unit {
   #streams: UnitStreams | undefined
   #onOutsideChange: ((fault: string | undefined, cause?: 'restart') => void) | undefined
   #isPaused = false
-  readonly #attached = deferred<AttachedStreams | undefined>()
+  readonly #attached = Promise.withResolvers<AttachedStreams | undefined>()
 
   constructor(parts: ContainerParts) {
     this.imageHealth = parts.imageHealth
@@ -183,7 +181,7 @@ export class ContainerUnit implements Unit {
     if (this.#parts.task.spec.selfFenceAfterMs !== undefined) setTimeout(() => this.#killDirectly(graceMs), graceMs).unref()
     if (!this.#isSignalled) await this.#kill(this.#stopSignal)
     this.#isSignalled = true
-    const graceOver = deferred()
+    const graceOver = Promise.withResolvers<void>()
     const timer = setTimeout(graceOver.resolve, graceMs).unref()
     await Promise.race([this.#ended.promise, graceOver.promise])
     clearTimeout(timer)
@@ -227,7 +225,7 @@ export class ContainerUnit implements Unit {
     const inspected = this.#inspected
     if (inspected === undefined) throw new Error('its container has not started')
     const load = async () => (await import('./access/archives.js')).containerFiles(this.#parts.engine, inspected)
-    const untilStop = (signal: AbortSignal): AbortSignal => anySignal([signal, this.#stopping.signal])
+    const untilStop = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal, this.#stopping.signal])
     return {
       stat: async (path, signal) => await (await load()).stat(path, signal),
       async *read(path, signal) {
@@ -255,7 +253,7 @@ export class ContainerUnit implements Unit {
   async #start(signal: AbortSignal): Promise<void> {
     const { engine, task, limit, failed } = this.#parts
     let attachment: AttachedStreams | undefined
-    const unwanted = anySignal([signal, this.#stopping.signal])
+    const unwanted = AbortSignal.any([signal, this.#stopping.signal])
     const start = async (attempt: 'first' | 'again'): Promise<void> => {
       attachment?.close()
       try {

@@ -22,7 +22,7 @@ const pause = { minMs: 2_000, factor: 50, maxMs: 60_000 }
 export async function watchCopy({ source, open, report }: WatchedCopy, signal: AbortSignal): Promise<void> {
   // `state` records the files as they were uploaded. `reported` is the last value of `isData` that the leader has received.
   let [state, isData, reported]: [FilesCopyState?, boolean?, boolean?] = []
-  for (let pauseMs = pause.minMs; reported !== true; ) {
+  for (let pauseMs = pause.minMs; reported !== true;) {
     await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
     if (signal.aborted) return
     const check = async (location: CopyLocation): Promise<void> => {

@@ -9,7 +9,6 @@ import { addAbortSignal, type Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { whenAborted } from '../../../base/async/abort.js'
-import { anySignal } from '../../../base/async/any-signal.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
 import { guardInput } from '../input-guard.js'
 import { readAhead } from '../read-ahead.js'
@@ -80,7 +79,7 @@ function ttyOptionsOf(terminal: TerminalSize | undefined) {
  */
 async function runProbeExec(engine: Engine, Id: string, options: ExecOptions): Promise<number> {
   const over = new AbortController()
-  const signal = anySignal([options.signal, over.signal])
+  const signal = AbortSignal.any([options.signal, over.signal])
   const hasProcess = async () => (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Pid !== 0
   let firstOutput: string | undefined
   const watchStart = async (): Promise<void> => {

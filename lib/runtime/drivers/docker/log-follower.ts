@@ -3,7 +3,6 @@
  * newest file and silently skips those in between. A new request reads all files, so the follower reconnects wherever a file may
  * have been skipped. If lines may still be missing, it inserts a notice.
  */
-import { deferred } from '../../../base/async/deferred.js'
 import { missingText } from '../../../model/legacy-text/markers.js'
 import type { StampedLines } from './output.js'
 
@@ -25,7 +24,7 @@ const frameBytes = 39
 
 export class LogFollower {
   readonly #deps: FollowerDeps
-  readonly #ended = deferred()
+  readonly #ended = Promise.withResolvers<void>()
   /** The bytes received since a line last arrived on time. */
   #lateBytes = 0
 

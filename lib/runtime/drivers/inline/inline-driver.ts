@@ -1,5 +1,4 @@
 import { assert } from '../../../base/assert.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
 import { rejectGenerator } from '../../../base/user-code.js'
@@ -103,7 +102,7 @@ class InlineUnit implements Unit {
   readonly #logs: LogStore
   readonly #log: TaskLog
   readonly #stopping = new AbortController()
-  readonly #ended = deferred<UnitEnd>()
+  readonly #ended = Promise.withResolvers<UnitEnd>()
   #state: 'prepared' | 'started' | 'ended' = 'prepared'
 
   constructor(task: Assigned, work: InlineFunction, logs: LogStore, log: TaskLog) {

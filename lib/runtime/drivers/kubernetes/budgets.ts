@@ -70,7 +70,7 @@ export class DisruptionBudgets {
   async #work(): Promise<void> {
     if (this.#isWorking) return
     this.#isWorking = true
-    for (let failures = 0; this.#written !== this.#desired || this.#dueLabels().length > 0; ) {
+    for (let failures = 0; this.#written !== this.#desired || this.#dueLabels().length > 0;) {
       try {
         if (this.#written !== this.#desired) await this.#writeBudgets(this.#desired)
         for (const [pod, serving] of this.#dueLabels()) await this.#writeLabel(pod, serving)

@@ -1,7 +1,6 @@
 /** Runs a command in a pod, over Kubernetes' WebSocket protocol. The first byte of a message names its channel. */
 import type { WebSocket } from 'ws'
 import { whenAborted } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
 import type { KubernetesApi } from './api.js'
 
@@ -37,7 +36,7 @@ export async function execIn(
   /** `onDelay` takes the reason to report if the caller times out now. It is cleared once the socket is open. */
   onDelay?.(`the API server or the kubelet of ${pod} does not respond in time`)
   const socket = api.socket(`pods/${pod}/exec`, offered, { query: [...Object.entries(flags), ...commandParams] })
-  const closed = deferred<unknown>()
+  const closed = Promise.withResolvers<unknown>()
   let outcome = ''
   let written: Promise<unknown> = Promise.resolve()
   socket.on('unexpected-response', (_, response) => void api.rejectionOf(response).then(closed.reject))

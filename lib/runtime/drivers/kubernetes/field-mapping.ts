@@ -18,9 +18,7 @@ type FieldCheck<Value> = (value: Value) => string | false | undefined
 
 /** `true`: the field is translated, or needs no translation. A text: why it never is. Objects need a row for each of their fields. */
 type Mapping<Value> =
-  | string
-  | FieldCheck<NonNullable<Value>>
-  | ([NestedObjects<Value>] extends [never] ? true : FieldMapping<NestedObjects<Value>>)
+  string | FieldCheck<NonNullable<Value>> | ([NestedObjects<Value>] extends [never] ? true : FieldMapping<NestedObjects<Value>>)
 
 export type FieldMapping<Union> = { readonly [Name in FieldNames<Union>]: Mapping<ValueOf<Union, Name>> }
 

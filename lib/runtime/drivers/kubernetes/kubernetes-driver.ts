@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { finished } from 'node:stream/promises'
 import { abortable } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { silentLogger } from '../../../base/logger.js'
 import { mkdir } from '../../../base/storage/queued-files.js'
@@ -92,13 +91,13 @@ class Pods {
   readonly #logStore: LogStore
   readonly #meter: PodMeter
   /** The uid of the peer's pod. */
-  readonly #owner = deferred<string>()
+  readonly #owner = Promise.withResolvers<string>()
   /** The units that have not ended, by the names of their pods. */
   readonly #units = new Map<string, PodUnit>()
   /** The pods that have no unit. They are deleted once `recover` has adopted those of known tasks. */
   readonly #strays = new Map<string, LivePod>()
   readonly #sweeping = new Set<string>()
-  readonly #firstList = deferred()
+  readonly #firstList = Promise.withResolvers<void>()
   readonly #troubles = new Map<Concern, string | undefined>()
   readonly #warned = new Set<string>()
   #watching: Promise<void> | undefined

@@ -4,7 +4,6 @@
  */
 
 import { whenAborted } from '../../../base/async/abort.js'
-import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
@@ -52,12 +51,12 @@ export class PodUnit implements Unit {
   /** The API server has confirmed the pod, so a later list without it means that it is gone. */
   isCreated = false
   readonly #parts: PodParts
-  readonly #running = deferred<undefined>()
+  readonly #running = Promise.withResolvers<undefined>()
   readonly #exited = new AbortController()
-  readonly #leaving = deferred()
-  readonly #ended = deferred<UnitEnd>()
+  readonly #leaving = Promise.withResolvers<void>()
+  readonly #ended = Promise.withResolvers<UnitEnd>()
   readonly #stopping = new AbortController()
-  readonly #logRequested = deferred()
+  readonly #logRequested = Promise.withResolvers<void>()
   readonly programExited = this.#leaving.promise
   #creating: Promise<unknown> | undefined
   /** Undefined until the container has been seen to run. */

@@ -23,7 +23,7 @@ const watchSeconds = 45
 export async function watchPods(api: KubernetesApi, ownPod: string, watcher: PodWatcher): Promise<void> {
   let owner: string | undefined
   let version: string | undefined
-  for (let failures = 0; !api.closed.aborted; ) {
+  for (let failures = 0; !api.closed.aborted;) {
     try {
       owner ??= (await api.call<LivePod>('GET', `pods/${ownPod}`)).metadata.uid
       watcher.foundOwner(owner)

@@ -6,7 +6,6 @@ import { constants as osConstants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../../base/assert.js'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
@@ -64,8 +63,8 @@ export class ProcessUnit implements Unit {
    * stalled.
    */
   readonly #disk = new DiskWaits()
-  readonly #ended = deferred<UnitEnd>()
-  readonly #exited = deferred()
+  readonly #ended = Promise.withResolvers<UnitEnd>()
+  readonly #exited = Promise.withResolvers<void>()
   #state: 'prepared' | 'started' | 'ended' = 'prepared'
   #group: number | undefined
   #recorded = Promise.resolve()
@@ -76,7 +75,7 @@ export class ProcessUnit implements Unit {
   #forced = false
   #isGroupEmpty = false
   #streams: UnitStreams | undefined
-  readonly #attached = deferred<TaskProcess | undefined>()
+  readonly #attached = Promise.withResolvers<TaskProcess | undefined>()
 
   constructor(command: ReadyCommand, env: Readonly<Record<string, string>>, log: TaskLog, host: UnitHost) {
     this.#command = command
@@ -316,8 +315,8 @@ export class ProcessUnit implements Unit {
   }
 }
 
-function deferredFailure(): Deferred<never> {
-  const made = deferred<never>()
+function deferredFailure(): PromiseWithResolvers<never> {
+  const made = Promise.withResolvers<never>()
   made.promise.catch(() => undefined) // there may be no caller waiting
   return made
 }

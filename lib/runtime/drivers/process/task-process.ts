@@ -8,7 +8,6 @@ import { closeSync } from 'node:fs'
 import { constants as osConstants } from 'node:os'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { deferred } from '../../../base/async/deferred.js'
 import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import type { ReadyCommand } from './command.js'
 import { withoutCapabilities } from './drop-capabilities.js'
@@ -108,7 +107,7 @@ interface Followed {
 function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Followed {
   // Register the group right after the spawn, so that the driver's helper (the guardian) kills it if the peer dies.
   if (child.pid !== undefined) spawned(child.pid)
-  const exited = deferred<ProcessExit>()
+  const exited = Promise.withResolvers<ProcessExit>()
   let signalFromProc = 0
   const check = (): void => {
     if (child.exitCode === null && child.pid !== undefined) signalFromProc ||= (exitStatusOf(child.pid) ?? 0) & signalBits
@@ -122,7 +121,7 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
 
 /** Reads the helper's reports on descriptor 3: `started PID` or `failed ERRNO TEXT`, and then `ended STATUS` with a wait status. */
 function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
-  const [started, exited] = [deferred(), deferred<ProcessExit>()]
+  const [started, exited] = [Promise.withResolvers<void>(), Promise.withResolvers<ProcessExit>()]
   const onReportLine = (line: string): void => {
     const [kind, text, ...words] = line.split(' ')
     const number = Number(text)

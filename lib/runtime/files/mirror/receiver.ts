@@ -154,7 +154,7 @@ export class MirrorReceiver {
     for (let from = 0; from < bytes.length; from += step) {
       const part = bytes.subarray(from, from + step)
       if (present?.subarray(from, from + step).equals(part)) continue
-      for (let done = 0; done < part.length; ) done += fs.writeSync(fd, part, done, part.length - done, at + from + done)
+      for (let done = 0; done < part.length;) done += fs.writeSync(fd, part, done, part.length - done, at + from + done)
     }
     return bytes.length
   }

@@ -5,7 +5,6 @@
  * were updated. A replaced proxy is retired: it only finishes its open connections.
  */
 
-import { anySignal } from '../../../base/async/any-signal.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
@@ -152,7 +151,7 @@ export class ProxySupervisor {
   /** The proxy's response. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
   async withTimeout<T>(timeoutMs: number, response: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
     const over = new AbortController()
-    const aborted = anySignal([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
+    const aborted = AbortSignal.any([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
     try {
       return await Promise.race([
         response.catch(() => undefined),

@@ -1,11 +1,12 @@
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
-
 /**
  * The proxy's active holds. A hold, requested by the leader, makes a service's new requests and connections wait until it is
  * lifted or expires.
  */
 export class TrafficHolds {
-  readonly #held = new Map<string, { readonly ended: Deferred<void>; readonly timer: NodeJS.Timeout; readonly untilMs: number }>()
+  readonly #held = new Map<
+    string,
+    { readonly ended: PromiseWithResolvers<void>; readonly timer: NodeJS.Timeout; readonly untilMs: number }
+  >()
   readonly #observers = new Set<(service: string) => void>()
 
   onBegin(observer: (service: string) => void): void {
@@ -14,7 +15,7 @@ export class TrafficHolds {
 
   /** Replaces the service's hold. With a `forMs` of 0, the waiting clients go on at once. */
   set(service: string, forMs: number): void {
-    const { ended = deferred<void>(), timer } = this.#held.get(service) ?? {}
+    const { ended = Promise.withResolvers<void>(), timer } = this.#held.get(service) ?? {}
     clearTimeout(timer)
     this.#held.delete(service)
     if (forMs === 0) ended.resolve()

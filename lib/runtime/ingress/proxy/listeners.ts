@@ -6,7 +6,6 @@ import type { Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { deferred } from '../../../base/async/deferred.js'
 import { formatClaim, type PortClaim } from '../../../model/traffic/port.js'
 import { describeBindError } from '../bind.js'
 import type { IngressCounters } from './counters.js'
@@ -151,7 +150,7 @@ class PortListener {
   readonly #deps: ListenersDeps
   readonly #all: PortListeners
   readonly #closing = new AbortController()
-  readonly #settled = deferred()
+  readonly #settled = Promise.withResolvers<void>()
   #status: ListenerStatus = { state: 'closed' }
   #failures = 0
 

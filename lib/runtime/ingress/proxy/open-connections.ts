@@ -1,5 +1,4 @@
 import type { EventEmitter } from 'node:events'
-import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
 /** Connections or responses, each with some metadata, until they emit `close`. */
 export class OpenConnections<Info> {
@@ -8,7 +7,7 @@ export class OpenConnections<Info> {
    * would keep nearly every finished request.
    */
   readonly #open = new Set<Info[]>()
-  #emptied: Deferred<void> | undefined
+  #emptied: PromiseWithResolvers<void> | undefined
   #emptiedAtMs = Number.NEGATIVE_INFINITY
 
   /** For how long no connection has been open. */
@@ -39,7 +38,7 @@ export class OpenConnections<Info> {
 
   /** Resolves when the last connection closes, or after `timeoutMs`. */
   async emptied(timeoutMs: number): Promise<void> {
-    this.#emptied ??= deferred()
+    this.#emptied ??= Promise.withResolvers<void>()
     const emptied = this.#emptied
     const timer = setTimeout(() => {
       if (this.#emptied === emptied) this.#emptied = undefined

@@ -1,11 +1,8 @@
 /**
- * Tests that `raceLasting` and `anySignal`, which replace `Promise.race` and `AbortSignal.any`, leak no memory when one input is
+ * Tests that `raceLasting` and `AbortSignal.any`, which replace `Promise.race` and `AbortSignal.any`, leak no memory when one input is
  * long-lived.
  */
-import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
-import { anySignal } from '../../../../lib/base/async/any-signal.js'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { raceLasting } from '../../../../lib/base/async/race-lasting.js'
 import { retainedBytes } from '../../../support/retained-bytes.js'
 
@@ -24,7 +21,7 @@ async function bytesPerCall(call: () => unknown): Promise<number> {
 }
 
 t.test('a long-lived promise retains no finished race, and still settles pending races', async (t) => {
-  const [lasting, never] = [deferred<string>(), deferred().promise]
+  const [lasting, never] = [Promise.withResolvers<string>(), Promise.withResolvers<void>().promise]
   const open = raceLasting(never, lasting.promise)
   const bytes = await bytesPerCall(() => raceLasting(Promise.resolve(1), lasting.promise))
   t.ok(bytes < 50, `${bytes} bytes per race`)
@@ -36,22 +33,11 @@ t.test('a long-lived promise retains no finished race, and still settles pending
 
 t.test('a long-lived signal retains no unused derived signal, and still aborts those in use', async (t) => {
   const lasting = new AbortController()
-  const [derived, heard] = [anySignal([lasting.signal]), deferred()]
-  anySignal([derived]).addEventListener('abort', () => heard.resolve(), { once: true })
-  const bytes = await bytesPerCall(() => void anySignal([derived]))
+  const [derived, heard] = [AbortSignal.any([lasting.signal]), Promise.withResolvers<void>()]
+  AbortSignal.any([derived]).addEventListener('abort', () => heard.resolve(), { once: true })
+  const bytes = await bytesPerCall(() => void AbortSignal.any([derived]))
   t.ok(bytes < 25, `${bytes} bytes per signal`)
   lasting.abort('stopped')
   t.equal(derived.reason, 'stopped')
   await heard.promise
-})
-
-t.test('only anySignal and browser pages call AbortSignal.any', async (t) => {
-  const lib = new URL('../../../../../lib/', import.meta.url)
-  const files = readdirSync(lib, { recursive: true, encoding: 'utf8' }).filter(
-    (file) => file.endsWith('.ts') && !file.includes('/page/'),
-  )
-  t.same(
-    files.filter((file) => readFileSync(new URL(file, lib), 'utf8').includes('AbortSignal.any(')),
-    ['base/async/any-signal.ts'],
-  )
 })

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   diskFull,
@@ -41,7 +41,7 @@ t.test('LevelDB and memory storage hold the same data after any batches', async 
   )
   const memory = new MemoryStorage()
   await fc.assert(
-    fc.asyncProperty(fc.array(write, { maxLength: 20 }), key, key, async (writes, gte, lt) => {
+    fc.property(fc.array(write, { maxLength: 20 }), key, key, async (writes, gte, lt) => {
       await level.batch(writes, { sync: false })
       await memory.batch(writes, { sync: false })
       t.equal(await dump(level, gte, lt), await dump(memory, gte, lt))

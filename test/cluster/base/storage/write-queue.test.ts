@@ -3,7 +3,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { deviceIn, parseMounts } from '../../../../lib/base/storage/mounts.js'
 import { appendToLog, openForWriting, rm, writeFile } from '../../../../lib/base/storage/queued-files.js'
 import { openWriteQueue, WriteQueue, writeQueueOf } from '../../../../lib/base/storage/write-queue.js'
@@ -11,7 +10,11 @@ import { FileSegment } from '../../../../lib/runtime/drivers/log-segment.js'
 
 t.test('writes wait behind two that hang, and those of another data directory do not', async (t) => {
   const root = t.testdir({ hung: {}, 'hung-not': {} })
-  const [hung, other, repaired] = [await openWriteQueue(`${root}/hung`), await openWriteQueue(`${root}/hung-not`), deferred()]
+  const [hung, other, repaired] = [
+    await openWriteQueue(`${root}/hung`),
+    await openWriteQueue(`${root}/hung-not`),
+    Promise.withResolvers<void>(),
+  ]
   t.teardown(() => [hung, other].forEach((each) => void each.close()))
   const handle = await openForWriting(`${root}/hung/opened`, 'w', 0o600)
   for (let count = 0; count < 2; count++) void hung.queue.run(() => repaired.promise)
@@ -24,7 +27,7 @@ t.test('writes wait behind two that hang, and those of another data directory do
 })
 
 t.test('long writes neither hold up the others nor count as a stall', async (t) => {
-  const [queue, ended] = [new WriteQueue(), deferred()]
+  const [queue, ended] = [new WriteQueue(), Promise.withResolvers<void>()]
   for (let count = 0; count < 3; count++) void queue.runLong(() => ended.promise)
   await nextTurn()
   t.equal(queue.currentWrite, undefined)

@@ -21,7 +21,7 @@ async function startCuttableProxy(t: Teardown, address: string) {
       socket.on('close', () => other.destroy())
     }
     near.pipe(far)
-    far.on('data', (bytes) => {
+    far.on('data', (bytes: Buffer) => {
       if (near.writableEnded) return
       left -= bytes.length
       if (left > 0) return void near.write(bytes)

@@ -11,7 +11,6 @@ import { promisify } from 'node:util'
 import cron from 'node-cron'
 import oldestCron from 'oldest-node-cron'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { runCoordinator } from '../../../../lib/features/coordination/node-cron.js'
 import { connect, inlineDriver, type Peer, restoreBackup, type Turn, writeBackup } from '../../../../lib/index.js'
 import { recoverRaftDir } from '../../../../lib/peer/offline/raft-recovery.js'
@@ -19,7 +18,7 @@ import { eventually, freshDir, startPeer } from '../../support.js'
 
 t.setTimeout(240_000)
 const dir = freshDir(t)
-const tasksMayEnd = deferred()
+const tasksMayEnd = Promise.withResolvers<void>()
 const slowTasks = () => ({ drivers: [inlineDriver({ functions: { slow: () => tasksMayEnd.promise } })] })
 const a = await startPeer(t, { name: 'a', dir, ...slowTasks() })
 const b = await startPeer(t, { name: 'b', join: await a.invite('manager'), ...slowTasks() })

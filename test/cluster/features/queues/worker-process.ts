@@ -11,5 +11,5 @@ try {
   process.once('disconnect', () => void peer.stop().then(() => process.exit()))
 } catch (error) {
   process.send?.((error as { code?: string }).code ?? String(error))
-  process.disconnect()
+  process.disconnect?.()
 }

@@ -36,7 +36,7 @@ export function skein(...args: string[]) {
     return (await exited)[0]
   }
   cleanups.push(() => end('SIGKILL'))
-  return { end, next: async () => JSON.parse((await lines.next()).value) }
+  return { end, next: async () => JSON.parse((await lines.next()).value ?? '') }
 }
 
 async function start(name: string, join?: string) {

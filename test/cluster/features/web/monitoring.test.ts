@@ -1,7 +1,6 @@
 /** Tests a peer's monitoring server: Prometheus metrics, and the /livez, /readyz and /servingz probes. */
 import { connect } from 'node:net'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { createPeer, type Peer } from '../../../../lib/index.js'
 import { eventually } from '../../../support/engine.js'
 import { freePort } from '../../../support/ports.js'
@@ -47,7 +46,7 @@ t.test('excess idle connections are closed, so that a probe still succeeds', asy
 
 t.test('a starting peer is live but not ready, and a stopped peer closes the port', async (t) => {
   const listen = `127.0.0.1:${await freePort()}`
-  const [requested, response] = [deferred<void>(), deferred<string>()]
+  const [requested, response] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
   const join = (): Promise<string> => {
     requested.resolve()
     return response.promise

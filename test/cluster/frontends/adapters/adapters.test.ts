@@ -11,7 +11,6 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { Server } from 'socket.io'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { rateLimitStore } from '../../../../lib/frontends/adapters/express-rate-limit.js'
 import { sessionStore } from '../../../../lib/frontends/adapters/express-session.js'
 import { createAdapter } from '../../../../lib/frontends/adapters/socket-io/index.js'
@@ -72,7 +71,7 @@ await t.test('socket.io requests that outlast an outage include the servers that
   const options = { prefix: 'outage/', silenceMs: 2_000, deadlineMs: testTimeoutMs }
   const [a] = await Promise.all([socketServer(t, topics, 'a', options), socketServer(t, topics, 'b', options)])
   await a.counts(2)
-  const ended = deferred()
+  const ended = Promise.withResolvers<void>()
   outage = ended.promise
   const early = [a.names(), a.io.serverSideEmitWithAck('who')].map((each) => each.catch(() => 'failed'))
   await a.counts(1)

@@ -6,7 +6,6 @@ import type { ServerResponse } from 'node:http'
 import express, { type Request, type Response } from 'express'
 import expressSession from 'express-session'
 import type { Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { sessionStore } from '../../../../lib/frontends/adapters/express-session.js'
 import type { KV } from '../../../../lib/index.js'
 import { visit } from './sessions.js'
@@ -23,7 +22,11 @@ const changes: Readonly<Record<string, (request: Request, response: Response) =>
 }
 
 export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<void> {
-  let [reached, allowed, current] = [deferred(), deferred(), undefined as ServerResponse | undefined]
+  let [reached, allowed, current] = [
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+    undefined as ServerResponse | undefined,
+  ]
   let failure: Error | undefined
   const gated =
     (name: 'put' | 'delete') =>
@@ -57,7 +60,7 @@ export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<voi
 
   /** Resolves with the cookie, and with whether the headers overtook the write. */
   async function redirected(path: string, cookie = '') {
-    ;[reached, allowed] = [deferred(), deferred()]
+    ;[reached, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     let isEarly = false
     const response = fetch(url + path, { redirect: 'manual', headers: { cookie } }).finally(() => {
       isEarly = true
@@ -85,7 +88,7 @@ export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<voi
     t.equal((await visit(`${url}/`, cookie)).text, user, path)
   }
 
-  allowed = deferred()
+  allowed = Promise.withResolvers<void>()
   const stream = await fetch(`${url}/stream`)
   allowed.resolve()
   t.equal(await stream.text(), 'begun', 'a stream that has begun is not held')

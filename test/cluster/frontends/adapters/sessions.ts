@@ -9,7 +9,6 @@ import express from 'express'
 import expressSession, { type SessionData } from 'express-session'
 import fastify from 'fastify'
 import type { Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { sessionStore as expressStore } from '../../../../lib/frontends/adapters/express-session.js'
 import { sessionStore as fastifyStore } from '../../../../lib/frontends/adapters/fastify-session.js'
 import type { SessionStoreOptions } from '../../../../lib/frontends/adapters/session-options.js'
@@ -74,7 +73,7 @@ export async function visit(url: string, cookie = '') {
 
 export async function testSessions(t: Test, members: Members, start: StartApp, prefix: string): Promise<void> {
   const writes = new WriteCount()
-  let [paused, resume] = [deferred(), deferred()]
+  let [paused, resume] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const handler = handlerOf(() => {
     paused.resolve()
     return resume.promise
@@ -96,7 +95,7 @@ export async function testSessions(t: Test, members: Members, start: StartApp, p
   }
   /** Runs `meanwhile` between the loading and the saving of another process's request. */
   const during = async (path: string, cookie: string | undefined, meanwhile: string): Promise<void> => {
-    ;[paused, resume] = [deferred(), deferred()]
+    ;[paused, resume] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const slow = visit(`${b}/pause${path}`, cookie)
     await paused.promise
     await visit(`${a}${meanwhile}`, cookie)

@@ -3,7 +3,6 @@
  * and resolves to its exit code. `deps.signal` simulates a signal.
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import type { DemoFlags, PeerHandle } from '../../../../lib/frontends/cli/index.js'
 import type { PeerOptions } from '../../../../lib/peer/options.js'
@@ -14,7 +13,7 @@ interface FakePeer {
   readonly deps: FakeDeps
   readonly options: PeerOptions[]
   /** Resolving it simulates the end of the peer: with an error for a failure, or undefined for a clean stop. */
-  readonly ended: Deferred<unknown>
+  readonly ended: PromiseWithResolvers<unknown>
   /** Resolves when the first line was written. */
   readonly ready: Promise<void>
   readonly stops: () => number
@@ -22,8 +21,8 @@ interface FakePeer {
 
 function fakePeer(more: Partial<PeerHandle> = {}, moreDeps: Parameters<typeof fakeDeps>[0] = {}): FakePeer {
   const options: PeerOptions[] = []
-  const ended = deferred<unknown>()
-  const ready = deferred()
+  const ended = Promise.withResolvers<unknown>()
+  const ready = Promise.withResolvers<void>()
   let stops = 0
   const peer: PeerHandle = {
     id: 'id-m1',
@@ -235,7 +234,7 @@ t.test('a peer that fails later ends the command with its error', async (t) => {
 })
 
 t.test('a signal during startup aborts the start and exits 130', async (t) => {
-  const requested = deferred<AbortSignal>()
+  const requested = Promise.withResolvers<AbortSignal>()
   const { deps } = fakePeer(
     {},
     {
@@ -284,7 +283,7 @@ t.test('the warnings of a peer are printed on stderr', async (t) => {
 })
 
 t.test('a manager logs leader changes, node changes and task failures with timestamps', async (t) => {
-  const notified = deferred()
+  const notified = Promise.withResolvers<void>()
   const node = { name: 'w1', role: 'worker', state: 'down', why: 'its process died' } as unknown as Meta
   const { deps, ready } = fakePeer({
     namespace: () => ({
@@ -336,7 +335,7 @@ t.test('up tells its peer whether the host is shutting down, before anything els
   // `shutdownTimeoutMs` is defined only while the host shuts down. It must reach `peer.stop()`, and the signal given to
   // `createPeer` must not abort first.
   for (const shutdownTimeoutMs of [undefined, 90_000]) {
-    const [stops, watching] = [[] as unknown[], deferred()]
+    const [stops, watching] = [[] as unknown[], Promise.withResolvers<void>()]
     const { deps, options } = fakePeer(
       { stop: async (input) => void stops.push(input), on: () => watching.resolve() },
       { shutdownTimeoutMs: async () => shutdownTimeoutMs },

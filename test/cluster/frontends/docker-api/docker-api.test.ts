@@ -187,7 +187,7 @@ t.test('the event stream replays past events and continues with live ones, witho
   const query = `since=${(createdAt.getTime() / 1000).toFixed(3)}&${filtered({ type: ['service', 'secret'], service: ['ev'] })}`
   const lines = await eventLines(t, query)
   const next = async () => {
-    const event = JSON.parse((await lines.next()).value)
+    const event = JSON.parse((await lines.next()).value ?? '')
     if (!needsDefinition.skip) t.strictSame(schemaViolations('EventMessage', event), [])
     return [event.Type, event.Action, event.Actor.ID, event.Actor.Attributes]
   }

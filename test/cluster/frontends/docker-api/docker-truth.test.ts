@@ -90,12 +90,12 @@ t.test('a container reports its health, and a client can wait for its removal', 
   const flag = `${freshDir(t)}/ill`
   const health = { command: ['test', '!', '-e', flag], intervalMs: 200, retries: 100 }
   await peer.services.create({ name: 'box', task: { command, health } })
-  const { Action, id } = JSON.parse((await lines.next()).value)
+  const { Action, id } = JSON.parse((await lines.next()).value ?? '')
   t.equal(Action, 'health_status: healthy')
   t.equal((await api.request(`DELETE /containers/${id}`)).status, 501)
   const waiting = await api.open(`POST /containers/${id}/wait?condition=removed`)
   writeFileSync(flag, '')
-  t.equal(JSON.parse((await lines.next()).value).Action, 'health_status: unhealthy')
+  t.equal(JSON.parse((await lines.next()).value ?? '').Action, 'health_status: unhealthy')
   events.destroy()
   await peer.services.remove('box')
   t.match(await json(waiting), { StatusCode: Number })

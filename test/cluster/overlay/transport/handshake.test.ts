@@ -2,7 +2,7 @@
  * Tests the handshake that follows TLS on a connection between peers, without a network. The dialler, which opened the
  * connection, and the acceptor agree on a wire version and authenticate each other.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { type EstablishedHandshake, Handshake, type LocalEnd } from '../../../../lib/overlay/transport/handshake.js'
@@ -245,7 +245,7 @@ t.test('a random or corrupted message at any step causes neither an exception no
     if (dialler?.type === 'established' && dialler.identity.node !== b) throw new Error('the dialler was deceived')
     if (acceptor?.type === 'established' && acceptor.identity.node !== a) throw new Error('the acceptor was deceived')
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(messages - 1), fc.uint8Array({ maxLength: 5000 }), (which, junk) => {
       const ends = runHandshake(diallerEnd(), acceptorEnd(), (message, index) => (index === which ? junk : message))
       check(ends)
@@ -253,7 +253,7 @@ t.test('a random or corrupted message at any step causes neither an exception no
     }),
     { numRuns: 1000 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(messages - 1), fc.nat(), fc.integer({ min: 1, max: 255 }), (which, at, flip) => {
       check(
         runHandshake(diallerEnd(), acceptorEnd(), (message, index) => {

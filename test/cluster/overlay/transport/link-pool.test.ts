@@ -11,10 +11,9 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { WebSocket } from 'ws'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import { releaseLevel } from '../../../../lib/base/version.js'
@@ -232,7 +231,7 @@ for (const network of networks()) {
 
     t.test('a link with two users stays until both release it and the other end stops using it', async (t) => {
       const pools = new Pools(t, network)
-      const held = deferred()
+      const held = Promise.withResolvers<void>()
       const server = await pools.listen('server', makeHost({ node: larger }))
       const handlers = { 'control.wait': () => held.promise, 'control.news': () => new Promise(() => undefined) }
       const clientHost = makeHost({ handlers })
@@ -599,7 +598,7 @@ t.test('ws: garbage before or after the hello closes only that connection, and i
   const serverHost = makeHost({ handlers: { 'control.ping': async () => 'pong' } })
   const server = await pools.listen('server', serverHost)
   const link = await pools.client('good', makeHost()).dial(server.address)
-  const sentByStrangers = fc.sample(fc.uint8Array({ maxLength: 300 }), 60)
+  const sentByStrangers = await fc.sample(fc.uint8Array({ maxLength: 300 }), { numRuns: 60 })
   for (const bytes of sentByStrangers) {
     const socket = rawSocket(server.address)
     await once(socket, 'open')
@@ -608,7 +607,7 @@ t.test('ws: garbage before or after the hello closes only that connection, and i
   }
   t.equal(server.counters.refused, 60)
   const hello = Buffer.from([...Buffer.from('skein'), 1, 1])
-  for (const bytes of fc.sample(fc.uint8Array({ maxLength: 300 }), 60)) {
+  for (const bytes of await fc.sample(fc.uint8Array({ maxLength: 300 }), { numRuns: 60 })) {
     const socket = rawSocket(server.address)
     await once(socket, 'open')
     socket.send(framesOf(0, channels.control, hello)[0] as Uint8Array)
@@ -645,7 +644,7 @@ t.test('ws: mutated frames after the handshake end the link or do nothing; the p
   const client = pools.client('client', makeHost({ node: smaller }), { transport, ...fastRedial })
   client.keep(larger, server.address)
   t.equal(await client.call(larger, 'control.echo', 'up'), 'up')
-  const changes = fc.sample(fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }), 100)
+  const changes = await fc.sample(fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }), { numRuns: 100 })
   for (const change of changes) {
     spoil.next = (frame) => {
       const changed = Uint8Array.from(frame)

@@ -3,10 +3,9 @@
  * `stream` receives a sequence of items, and `streamUp` uploads chunks. `makeHost` supplies one end's identity and handlers, and
  * `failure` resolves with the error that a promise rejects with.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../../lib/base/assert.js'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../../lib/base/errors.js'
 import { windowBytes } from '../../../../lib/overlay/transport/flow.js'
 import type { Link, LinkPool, RpcContext, RpcHandler } from '../../../../lib/overlay/transport/index.js'
@@ -171,7 +170,7 @@ for (const network of networks()) {
     })
 
     t.test('an aborted call rejects at once and fires the signal of its handler', async (t) => {
-      const begun = deferred<RpcContext>()
+      const begun = Promise.withResolvers<RpcContext>()
       const { link } = await connect(t, network, {
         'control.wait': (_params, context) => {
           begun.resolve(context)
@@ -189,7 +188,7 @@ for (const network of networks()) {
     })
 
     t.test('a call that times out fails with ERR_SKEIN_TIMEOUT, and its handler’s signal aborts', async (t) => {
-      const fired = deferred<number | undefined>()
+      const fired = Promise.withResolvers<number | undefined>()
       const { link } = await connect(t, network, {
         'control.wait': (_params, { signal, deadlineMs }) => {
           signal.addEventListener('abort', () => fired.resolve(deadlineMs))
@@ -204,7 +203,7 @@ for (const network of networks()) {
     })
 
     t.test('when the link goes down, calls reject with ERR_SKEIN_LINK_LOST and their handlers’ signals abort', async (t) => {
-      const begun = deferred<AbortSignal>()
+      const begun = Promise.withResolvers<AbortSignal>()
       const { link, client } = await connect(t, network, {
         'control.wait': (_params, { signal }) => {
           begun.resolve(signal)
@@ -253,7 +252,7 @@ for (const network of networks()) {
     })
 
     t.test('a reader that stops iterating ends the stream’s handler', async (t) => {
-      const left = deferred<AbortSignal>()
+      const left = Promise.withResolvers<AbortSignal>()
       const { link } = await connect(t, network, {
         'control.count': async function* (_params, { signal }) {
           try {
@@ -271,7 +270,7 @@ for (const network of networks()) {
     })
 
     t.test('aborting a stream aborts the signal of its waiting handler', async (t) => {
-      const left = deferred()
+      const left = Promise.withResolvers<void>()
       const { link } = await connect(t, network, {
         'control.quiet': async function* (_params, { signal }) {
           yield 'first'
@@ -405,7 +404,7 @@ for (const network of networks()) {
     })
 
     t.test('a receiver that takes chunks slowly holds the sender back', async (t) => {
-      const gate = deferred()
+      const gate = Promise.withResolvers<void>()
       let made = 0
       const { link } = await connect(t, network, {
         'raft.snapshot': async (_params, { chunks }) => {
@@ -429,7 +428,7 @@ for (const network of networks()) {
     })
 
     t.test('a handler may answer before it has taken every chunk, and the sender stops', async (t) => {
-      const left = deferred()
+      const left = Promise.withResolvers<void>()
       const { link } = await connect(t, network, { 'raft.snapshot': async () => 'enough' })
       const source = async function* () {
         try {
@@ -443,7 +442,7 @@ for (const network of networks()) {
     })
 
     t.test('a source of chunks that fails cancels the call with its own error', async (t) => {
-      const reported = deferred<unknown>()
+      const reported = Promise.withResolvers<unknown>()
       const { link } = await connect(t, network, {
         'raft.snapshot': async (_params, { chunks }) => {
           try {
@@ -509,7 +508,7 @@ for (const network of networks()) {
 
     t.test('cancelled calls count against the limit until their handlers end', async (t) => {
       let underWay = 0
-      const over = deferred()
+      const over = Promise.withResolvers<void>()
       const hold = async (): Promise<void> => {
         underWay++
         await over.promise
@@ -531,7 +530,7 @@ for (const network of networks()) {
     })
 
     t.test('hundreds of streams that send a large item at once all deliver it without breaking the link', async (t) => {
-      const change = deferred()
+      const change = Promise.withResolvers<void>()
       const item = new Uint8Array(130_000)
       let waiting = 0
       const watch: RpcHandler = async function* () {
@@ -586,7 +585,7 @@ t.test('mutated messages are read or refused with ERR_SKEIN_BAD_MESSAGE', async 
     deadlineMs: 30_000,
   })
   let rejected = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 }), (changes) => {
       const changed = Uint8Array.from(bytes)
       for (const [at, byte] of changes) changed[at] = byte

@@ -12,7 +12,6 @@ import { setImmediate } from 'node:timers/promises'
 import { type TLSSocket, connect as tlsConnect } from 'node:tls'
 import t from 'tap'
 import { WebSocket } from 'ws'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { TestAuthority } from '../../../../lib/lab/testing/test-authority.js'
@@ -64,10 +63,10 @@ t.test('ws over IPv6', async (t) => {
 
 t.test('a non-ASCII close reason is truncated safely', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
-  const taken = deferred<Connection>()
+  const taken = Promise.withResolvers<Connection>()
   const listener = await transport.listen('127.0.0.1:0', server, taken.resolve)
   const connection = await transport.dial(listener.address, client, never)
-  const end = deferred<ConnectionEnd>()
+  const end = Promise.withResolvers<ConnectionEnd>()
   const noopHandlers = { message: () => undefined, drained: () => undefined }
   ;(await taken.promise).open({ ...noopHandlers, closed: end.resolve })
   connection.open({ ...noopHandlers, closed: () => undefined })
@@ -78,7 +77,7 @@ t.test('a non-ASCII close reason is truncated safely', async (t) => {
 
 t.test('small and large messages arrive whole and in order, in both directions, corked or not', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
-  const taken = deferred<Connection>()
+  const taken = Promise.withResolvers<Connection>()
   const listener = await transport.listen('127.0.0.1:0', server, taken.resolve)
   const ends = [await transport.dial(listener.address, client, never), await taken.promise]
   const messages = [0, 1, 125, 126, 2_048, 2_049, 65_536, 127, 5].map((size, at) => Buffer.alloc(size, at + 1))
@@ -134,7 +133,7 @@ t.test('sockets that never ask for the upgrade are cut off after the timeout', a
 })
 
 t.test('at the limit of pending upgrades the oldest socket is evicted, and an honest peer gets in', async (t) => {
-  const accepted = deferred<Connection>()
+  const accepted = Promise.withResolvers<Connection>()
   const transport = new WsTransport({ clock: systemClock, upgradesMax: 3 })
   const listener = await transport.listen('127.0.0.1:0', server, (connection) => accepted.resolve(connection))
   const idle = [await tcp(listener.address), await tcp(listener.address), await tcp(listener.address)]
@@ -319,7 +318,7 @@ t.test('a listener presents its replaced certificate to new connections, and ope
   t.strictSame(Buffer.from(second.certificate ?? []), Buffer.from(own?.certificate ?? []))
   t.notSame(Buffer.from(first.certificate ?? []), Buffer.from(own?.certificate ?? []))
   await until(() => taken.length === 2)
-  const arrived = deferred<Uint8Array>()
+  const arrived = Promise.withResolvers<Uint8Array>()
   taken[0]?.open({ message: arrived.resolve, drained: () => undefined, closed: () => undefined })
   first.send(Uint8Array.of(7))
   t.strictSame([...(await arrived.promise)], [7])
@@ -328,11 +327,11 @@ t.test('a listener presents its replaced certificate to new connections, and ope
 })
 
 t.test('a frame over the bound ends the connection', async (t) => {
-  const accepted = deferred<Connection>()
+  const accepted = Promise.withResolvers<Connection>()
   const transport = new WsTransport({ clock: systemClock })
   const listener = await transport.listen('127.0.0.1:0', server, (connection) => accepted.resolve(connection))
   const dialled = await transport.dial(listener.address, client, never)
-  const end = deferred<ConnectionEnd>()
+  const end = Promise.withResolvers<ConnectionEnd>()
   ;(await accepted.promise).open({ message: () => t.fail('too large'), drained: () => undefined, closed: end.resolve })
   dialled.open({ message: () => undefined, drained: () => undefined, closed: () => undefined })
   dialled.send(new Uint8Array(1_000_000))
@@ -350,7 +349,7 @@ t.test('a malformed address, or a listen address that is not local, is an invali
 t.test('memory: a message sent during a partition arrives when the partition heals', async (t) => {
   const clock = new ManualClock()
   const board = new MemoryNetwork(clock)
-  const accepted = deferred<Connection>()
+  const accepted = Promise.withResolvers<Connection>()
   const listener = await board.host('b').listen('b:1', server, (connection) => accepted.resolve(connection))
   const dialling = board.host('a').dial('b:1', client, never)
   clock.advance(0)

@@ -7,7 +7,6 @@ import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { BroadcastChannel, type Worker } from 'node:worker_threads'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { createQueue, type Job } from '../../../../lib/features/queues/index.js'
 import { sessionStore } from '../../../../lib/frontends/adapters/express-session.js'
@@ -20,7 +19,7 @@ t.setTimeout(300_000)
 const leaseMs = 600_000
 
 async function runningJob(cluster: Cluster) {
-  const [queue, began] = [createQueue(cluster, 'jobs'), deferred<Job<unknown>>()]
+  const [queue, began] = [createQueue(cluster, 'jobs'), Promise.withResolvers<Job<unknown>>()]
   queue.work(
     async (job) => {
       began.resolve(job)

@@ -6,7 +6,6 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import { sessionStore } from '../../../../lib/frontends/adapters/express-session.js'
@@ -113,7 +112,7 @@ for (const thread of [false, true]) {
         const next = cluster.locks.with(name, ({ fence }) => fence)
         await lock.release()
         t.ok((await next) > lock.fence && lock.signal.aborted)
-        const [single, run] = [deferred<Turn>(), deferred<Turn>()]
+        const [single, run] = [Promise.withResolvers<Turn>(), Promise.withResolvers<Turn>()]
         await using _single = cluster.singleton(`${name}-single`, single.resolve)
         await using _yearly = cluster.cron(`${name}-yearly`, '0 0 1 1 *', run.resolve)
         await cluster.duties.run(`${name}-yearly`)
@@ -171,10 +170,10 @@ for (const thread of [false, true]) {
 
     await t.test('events arrive, and a peer leaves', async (t) => {
       const heard = {
-        member: deferred<object>(),
-        role: deferred<object>(),
-        leader: deferred<object>(),
-        stall: deferred<object>(),
+        member: Promise.withResolvers<object>(),
+        role: Promise.withResolvers<object>(),
+        leader: Promise.withResolvers<object>(),
+        stall: Promise.withResolvers<object>(),
       }
       peer.on('member', heard.member.resolve).on('stall', heard.stall.resolve)
       block(350)
@@ -190,7 +189,7 @@ for (const thread of [false, true]) {
     })
 
     await t.test('a stop ends work and streams, and frees the directory', async (t) => {
-      const turn = deferred<Turn>()
+      const turn = Promise.withResolvers<Turn>()
       peer.onLeader(turn.resolve)
       const { signal } = await turn.promise
       const watched = (async () => {

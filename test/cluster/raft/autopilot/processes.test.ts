@@ -7,7 +7,6 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { ChildMessage, MemberOptions, MemberRequest } from './member-process.js'
 
 const program = fileURLToPath(new URL('member-process.js', import.meta.url))
@@ -16,7 +15,7 @@ const program = fileURLToPath(new URL('member-process.js', import.meta.url))
 class Processes {
   readonly #children = new Map<number, ChildProcess>()
   readonly #checks = new Set<() => void>()
-  #response = deferred<number>()
+  #response = Promise.withResolvers<number>()
   leader = 0
   #term = 0
   voters: readonly number[] = []
@@ -41,7 +40,7 @@ class Processes {
 
   /** Sends a request to the leader and resolves with its response. */
   request(request: Exclude<MemberRequest, { type: 'frame' }>): Promise<number> {
-    this.#response = deferred()
+    this.#response = Promise.withResolvers()
     this.#send(this.leader, request)
     return this.#response.promise
   }
@@ -60,7 +59,7 @@ class Processes {
   }
 
   until(condition: () => boolean): Promise<void> {
-    const { promise, resolve } = deferred()
+    const { promise, resolve } = Promise.withResolvers<void>()
     const check = (): void => {
       if (!condition()) return
       this.#checks.delete(check)

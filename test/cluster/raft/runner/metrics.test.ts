@@ -3,7 +3,6 @@
  * leader. A Ready is one batch of the Raft core's output: what to write, send and apply.
  */
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { type MessageFields, makeMessage } from '../../../../lib/raft/core/index.js'
 import { Ticker } from '../../../../lib/raft/runner/elections/ticker.js'
@@ -75,7 +74,7 @@ t.test('every proposal ends as committed, refused or unknown, and is counted onc
 t.test('a proposal that is pending when its peer stops is counted as having an unknown outcome', async (t) => {
   const cluster = await clusterFor(t)
   const { runner, files } = await cluster.found([1])
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   files.beforeSync = () => gate.promise
   const write = runner.propose(bytes('late'))
   await new Promise((resolve) => setImmediate(resolve))

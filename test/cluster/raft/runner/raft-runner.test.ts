@@ -6,7 +6,6 @@
 import { readdir, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { makeMessage } from '../../../../lib/raft/core/index.js'
 import { encodeFrame, frameHead } from '../../../../lib/raft/runner/index.js'
@@ -64,7 +63,7 @@ t.test('every acknowledged write is there after all peers are killed and started
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3], { segmentBytes: 2000, snapshotEveryEntries: 40, trailingEntries: 5 })
   const acknowledged: string[] = []
-  const killed = deferred()
+  const killed = Promise.withResolvers<void>()
   for (let i = 0; i < 150; i++) {
     void leader.runner.propose(bytes(`write ${i}`)).then(() => {
       acknowledged.push(`write ${i}`)
@@ -255,8 +254,8 @@ t.test('a single peer acknowledges nothing before its disk has it', async (t) =>
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1])
   await leader.runner.propose(bytes('first'))
-  const gate = deferred()
-  const requested = deferred()
+  const gate = Promise.withResolvers<void>()
+  const requested = Promise.withResolvers<void>()
   leader.files.beforeSync = () => {
     requested.resolve()
     return gate.promise

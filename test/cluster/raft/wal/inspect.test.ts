@@ -5,7 +5,7 @@
 import { cp, mkdtemp, readdir, readFile, rm, truncate, unlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { inspectLog, listLog, RaftDisk } from '../../../../lib/raft/wal/index.js'
 
@@ -89,7 +89,7 @@ t.test(
     const kinds = fc.constantFrom('flip', 'cut', 'drop', 'zero-sector', 'cut-end', 'cut-end', 'write-ahead')
     const seen = { damaged: 0, fine: 0 }
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         kinds,
         fc.nat(1_000),
         fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),

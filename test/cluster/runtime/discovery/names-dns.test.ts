@@ -7,7 +7,7 @@ import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import dns from 'dns-packet'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { bindTcp, bindUdp } from '../../../../lib/runtime/ingress/bind.js'
 import { IngressCounters } from '../../../../lib/runtime/ingress/proxy/counters.js'
@@ -92,7 +92,7 @@ t.test('a damaged query is dropped, or answered within 512 bytes', async (t) => 
     const read = readQuery(bytes)
     return read === undefined || encodeDnsAnswer(read, { addresses: many, ttlSeconds: 1 }, 'udp').length <= 512
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 2_000 }))
+  await t.resolves(fc.assert(property, { numRuns: 2_000 }))
 })
 
 t.test(

@@ -10,7 +10,6 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { ContainerGuard, removeGuarded } from '../../../../lib/runtime/drivers/docker/container-guard.js'
 import { Engine } from '../../../../lib/runtime/drivers/docker/engine.js'
 import { PausedContainers } from '../../../../lib/runtime/drivers/docker/interruptions/pauses.js'
@@ -49,7 +48,7 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
 })
 
 t.test('a pause waits for a hung disk without blocking the peer, and an unpause cancels it', async (t) => {
-  const [dir, { writeFile }, repaired] = [t.testdir(), fs, deferred()]
+  const [dir, { writeFile }, repaired] = [t.testdir(), fs, Promise.withResolvers<void>()]
   fs.writeFile = (...args) => repaired.promise.then(() => writeFile(...args))
   syncBuiltinESMExports()
   t.teardown(() => {

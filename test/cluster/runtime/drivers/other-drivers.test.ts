@@ -5,7 +5,6 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { type Assigned, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../../../lib/index.js'
 import { kubernetesAbilities } from '../../../../lib/model/nodes/driver-abilities.js'
 import { eventually, startPeer } from '../../support.js'
@@ -80,7 +79,7 @@ t.test('declared abilities decide where a task runs, and whether its image tag i
 
 t.test('a remote driver states the size of its node, explains a delay, and gets only what it can run', async (t) => {
   const plain = idleDriver('kubernetes', kubernetesAbilities)
-  const [delayed, mayStart] = [deferred<(reason: string) => void>(), deferred()]
+  const [delayed, mayStart] = [Promise.withResolvers<(reason: string) => void>(), Promise.withResolvers<void>()]
   const remote: RuntimeDriver = {
     ...plain,
     describe: async () => ({ cpus: 640, memoryBytes: 2 ** 42 }),

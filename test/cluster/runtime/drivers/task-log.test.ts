@@ -4,7 +4,7 @@
  */
 import { appendFileSync, mkdirSync, readdirSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { LogOptions, UnitLogLine } from '../../../../lib/model/tasks/task-io.js'
 import { LineSplitter, lineBytesMax } from '../../../../lib/runtime/drivers/line-splitter.js'
@@ -16,7 +16,7 @@ const lineOf = (text: string): Uint8Array => bytes(`${text}\n`)
 const bytesMax = 2 * lineBytesMax
 
 t.test('lines come out the same however the bytes are cut into chunks', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.string({ unit: 'grapheme', maxLength: 20 })),
       fc.array(fc.integer({ min: 1, max: 7 })),
@@ -84,7 +84,7 @@ for (const storage of ['memory', 'files'] as const) {
 
   t.test(`${storage}: what is kept is always the newest lines, whole and in order, within the bound`, async (t) => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 20 }), { maxLength: 30 }),
         async (batches) => {
           const taskLog = make(t)

@@ -122,7 +122,7 @@ function unary(client: Client, message: string, metadata = new Metadata()) {
 async function sendFrom(localAddress: string, port: number, ...parts: (string | Buffer)[]): Promise<Buffer> {
   const chunks: Buffer[] = []
   const socket = connect({ host: far, port, localAddress }).on('error', () => undefined) // a refusal may end with a reset
-  socket.on('data', (chunk) => chunks.push(chunk)).end(Buffer.concat(parts.map((part) => Buffer.from(part))))
+  socket.on('data', (chunk: Buffer) => chunks.push(chunk)).end(Buffer.concat(parts.map((part) => Buffer.from(part))))
   await new Promise((resolve) => socket.on('close', resolve))
   return Buffer.concat(chunks)
 }

@@ -2,7 +2,7 @@
  * Tests the token bucket that limits how fast workers register with the leader. `tryAdmit(nowMs)` returns undefined if the worker
  * is admitted, or else the milliseconds until it should retry.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -12,7 +12,7 @@ import { description, found, newestLevel, node, openHarness } from '../../../uni
 
 t.test('admissions never exceed the burst plus the refill', async () => {
   const options = { burst: 10, perSecond: 20 }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 200 }), { maxLength: 300 }), (waits) => {
       const admission = new RegistrationLimit(seededRandom(1), options)
       let nowMs = 0

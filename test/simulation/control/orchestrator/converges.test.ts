@@ -6,7 +6,7 @@
  * `meantToRun` lists those that should run. A slot is one replica.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isCurrent, planEnforcement, planReaping, planServices } from '../../../../lib/control/orchestrator/index.js'
 import { provenMs } from '../../../../lib/control/orchestrator/shrink.js'
@@ -403,7 +403,7 @@ t.test('a quarantine that ends without a restart delay starts the next task in t
 
 t.test('after any events, planning is idempotent, safe at every step, and reaches the desired state', async () => {
   const node = fc.record({ cpus: fc.integer({ min: 1, max: 4 }), zone })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(node, { minLength: 1, maxLength: 4 }),
       fc.array(desired, { minLength: 1, maxLength: 3 }),

@@ -4,7 +4,7 @@
 // In the simulated `BenchCluster`, `pass` runs each planner once, `obey` moves tasks to their desired states, and `observe`
 // reports a task's state.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { RestartPolicy } from '../../../../lib/model/spec/service.js'
 import { isTerminal, type Task } from '../../../../lib/model/tasks/task.js'
@@ -103,7 +103,7 @@ for (const [end, policy] of [
   ['failed', noLimit],
 ] as const) {
   t.test(`where some nodes end a service's tasks as ${end}, each replica finds a node that runs it`, async () => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 24 }),
         fc.array(serviceCase(policy), { minLength: 1, maxLength: 3 }),

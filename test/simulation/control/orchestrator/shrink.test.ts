@@ -5,7 +5,7 @@
  * `settleWithin` also advances time.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { progressOfService } from '../../../../lib/control/client/follow/progress.js'
 import { presentService, presentTask } from '../../../../lib/control/manager/api/present/present.js'
@@ -92,7 +92,7 @@ const scenario = fc.record({
 })
 
 t.test('a scale-down at any moment keeps the slots that run well, and reports no failure', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(scenario, ({ nodes, good, bad, attemptsMax, delayMs, uptimeMs, scaledAtMs, stepMs }) => {
       const cluster = new BenchCluster()
       cluster.nodes(nodes)
@@ -104,7 +104,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
       cluster.settle()
       const beganMs = cluster.nowMs
       let isScaled = false
-      for (let idleSteps = 0; idleSteps < 3; ) {
+      for (let idleSteps = 0; idleSteps < 3;) {
         if (!isScaled && cluster.nowMs >= beganMs + scaledAtMs) {
           cluster.update(web, { replicas: goodSlots.length, restart })
           // Also retry the failed slots, as a deploy does.

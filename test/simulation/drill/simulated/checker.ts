@@ -2,7 +2,6 @@
  * Records the first guarantee ("promise") that is violated in the simulated drill, a seeded chaos test. The `check-*` files test
  * the guarantees against the simulated engines, and report to `breaks`.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { Journal } from '../checkers/journal.js'
 import type { PromiseName } from '../transcript.js'
 import { DataChecker } from './check-data.js'
@@ -25,7 +24,7 @@ export class SimulationChecker {
   readonly service: ServiceChecker
   /** The programs of jobs that did their work. */
   readonly completed: Program[] = []
-  readonly broken = deferred<Broken>()
+  readonly broken = Promise.withResolvers<Broken>()
   readonly #sim: DrillSimulation
 
   constructor(sim: DrillSimulation) {

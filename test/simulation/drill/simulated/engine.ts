@@ -2,7 +2,6 @@
  * A simulated container engine with its images and volumes. It outlives its host's peer, and the checkers inspect it to see what
  * really runs.
  */
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import type { ContainerRecord } from '../../../../lib/runtime/drivers/docker/reuse/records.js'
 import type { HostName } from '../steps.js'
 import type { Program } from './programs.js'
@@ -42,7 +41,7 @@ export interface Container {
   /** Resolves when a visitor's open stream closes. The container drains until then. */
   stream?: Promise<void>
   endedWithEngine: boolean
-  readonly exit: Deferred<number>
+  readonly exit: PromiseWithResolvers<number>
 }
 
 export function isRunning({ state }: Container): boolean {
@@ -90,7 +89,7 @@ export class Engine {
       })
       this.#sim.record(`${this.host}: ${source} is created`)
     }
-    const container: Container = { ...info, state: 'created', endedWithEngine: false, exit: deferred<number>() }
+    const container: Container = { ...info, state: 'created', endedWithEngine: false, exit: Promise.withResolvers<number>() }
     this.containers.add(container)
     return container
   }

@@ -3,7 +3,6 @@
  * with TCP, messages stay in order, and are delayed while the network is cut.
  */
 import { whenAborted } from '../../../../lib/base/async/abort.js'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { noResponseError } from '../../../../lib/overlay/transport/lateness.js'
@@ -29,7 +28,7 @@ export interface CallOptions {
 export class Link<Far> {
   readonly #deps: SimLinkDeps<Far>
   readonly #closing = new AbortController()
-  readonly #pending = new Set<Pick<Deferred<never>, 'reject'>>()
+  readonly #pending = new Set<Pick<PromiseWithResolvers<never>, 'reject'>>()
   readonly #streams = new Set<AbortController>()
   #other: Link<Far> = this
   isUp = true
@@ -56,7 +55,7 @@ export class Link<Far> {
   /** Runs `serve` at the other end. */
   async call<T>(serve: (far: Far) => Promise<T>, { deadlineMs, signal }: CallOptions = {}): Promise<T> {
     if (!this.isUp) throw this.#lost()
-    const response = deferred<T>()
+    const response = Promise.withResolvers<T>()
     const aborted = (): void => response.reject(new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted', { what: 'call' }))
     const unlisten = signal && whenAborted(signal, aborted)
     const cancel = deadlineMs && this.#deps.clock.after(deadlineMs, () => response.reject(noResponseError('call', deadlineMs)))
@@ -82,7 +81,7 @@ export class Link<Far> {
   async *stream<T>(serve: (far: Far, signal: AbortSignal) => AsyncIterable<T>, signal?: AbortSignal): AsyncGenerator<T> {
     if (!this.isUp) throw this.#lost()
     const [served, items] = [new AbortController(), [] as T[]]
-    let arrival = deferred()
+    let arrival = Promise.withResolvers<void>()
     let end: { readonly error?: unknown } | undefined
     const finish = (input: NonNullable<typeof end>): void => {
       end ??= input
@@ -106,7 +105,7 @@ export class Link<Far> {
       while (items.length > 0 || end === undefined) {
         if (items.length > 0) yield items.shift() as T
         else await arrival.promise
-        arrival = deferred()
+        arrival = Promise.withResolvers<void>()
       }
       if ('error' in end) throw end.error
     } finally {

@@ -3,7 +3,6 @@
  * simulated driver.
  */
 
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { firstReleaseOf, minimumLevel } from '../../../../lib/base/version.js'
 import { Manager, type ManagerOptions } from '../../../../lib/control/manager/index.js'
@@ -34,7 +33,7 @@ export class Peer {
   readonly links: PeerLinks
   readonly proxy: SiteProxy
   /** Resolves with the error if the peer cannot go on. */
-  readonly failed = deferred<unknown>()
+  readonly failed = Promise.withResolvers<unknown>()
   /** The clock of the agent and its driver. */
   readonly workerClock: StallingClock
   readonly #sim: Site
@@ -45,7 +44,7 @@ export class Peer {
   readonly #caller: OwnCaller
   readonly #membership: SimulatedMembership<Peer | undefined>
   readonly #stopping = new AbortController()
-  readonly #ended = deferred<void>()
+  readonly #ended = Promise.withResolvers<void>()
   #manager: Manager | undefined
   #agent: Agent | undefined
   #started: Promise<void> | undefined

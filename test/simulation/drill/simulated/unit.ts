@@ -1,6 +1,5 @@
 /** The agent's handle (`Unit`) for one simulated container. It follows `lib/runtime/drivers/docker/container-unit`. */
 
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { pause } from '../../../../lib/base/pause.js'
@@ -22,7 +21,7 @@ export interface UnitParts {
 const engineLost = 'its Docker engine stopped or restarted'
 
 export function unitOf(engine: Engine, container: Container, clock: Clock, parts: UnitParts): Unit {
-  const ended = deferred<UnitEnd>()
+  const ended = Promise.withResolvers<UnitEnd>()
   const finish = (end: UnitEnd): void => {
     parts.release()
     ended.resolve(end)

@@ -5,7 +5,6 @@
 // value only if the key was not written meanwhile.
 
 import { setImmediate } from 'node:timers/promises'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { pause } from '../../../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../../../lib/base/random.js'
@@ -126,7 +125,7 @@ export class Simulation {
     }, 8_000)
     const delay = () => pause(clock, random() < 0.04 ? random() * 1_500 : random() * stepMs)
     const send = (batch: CacheBatch): Promise<CacheResponse> => {
-      const response = deferred<CacheResponse>()
+      const response = Promise.withResolvers<CacheResponse>()
       clock.after(300, () => response.reject(linkLost))
       const travel = async (): Promise<void> => {
         await (this.#bug === 'a lost set is repeated' ? undefined : delay())

@@ -8,7 +8,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { messageOf } from '../../../../lib/base/errors.js'
 import { loadStack, parseStack, type Stack } from '../../../../lib/features/stacks/compose/index.js'
@@ -251,7 +251,7 @@ t.test(
     const stacks = await publicStacks()
     t.ok(stacks.flatMap(({ paths = [] }) => paths).length >= 10, 'the files have relative paths')
     for (const stack of stacks) {
-      const unreported = fc.sample(situations, { seed: 6, numRuns: 24 }).flatMap((situation) => {
+      const unreported = (await fc.sample(situations, { seed: 6, numRuns: 24 })).flatMap((situation) => {
         const running = stack.services.map((spec) => stored(spec, stack, situation))
         const ofSocket = stack.services.flatMap((spec, at) =>
           unreportedApiChanges(running[at] as ServiceSpec, asDockerReads(spec, stack, situation), situation),

@@ -1,10 +1,10 @@
 /** Tests the queue that orders the simulators' events in virtual time. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { EventQueue } from '../../../../lib/lab/sim/event-queue.js'
 
-t.test('events come in the order of their times, and of their scheduling where times are equal', (t) => {
-  fc.assert(
+t.test('events come in the order of their times, and of their scheduling where times are equal', async (t) => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(5)), (delays) => {
       const queue = new EventQueue<number>()
       for (const [order, delay] of delays.entries()) queue.after(delay, order)
@@ -12,11 +12,10 @@ t.test('events come in the order of their times, and of their scheduling where t
       t.same(drain(queue), expected)
     }),
   )
-  t.end()
 })
 
-t.test('hasten caps the delay of pending events, and keeps their order', (t) => {
-  fc.assert(
+t.test('hasten caps the delay of pending events, and keeps their order', async (t) => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(50)), fc.nat(20), (delays, delayMax) => {
       const queue = new EventQueue<number>()
       const twin = new EventQueue<number>()
@@ -29,7 +28,6 @@ t.test('hasten caps the delay of pending events, and keeps their order', (t) => 
       t.ok(queue.now <= delayMax)
     }),
   )
-  t.end()
 })
 
 t.test('an event scheduled at the present moment comes after those already due then', (t) => {

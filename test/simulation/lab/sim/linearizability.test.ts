@@ -3,7 +3,7 @@
  * one order that respects their start and end times. `ok: null` marks an unknown outcome, and a "witness" is the explanation of a
  * violation.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import {
@@ -236,7 +236,7 @@ t.test('any history of an atomic register is accepted', async (t) => {
       return checkHistory(recordRegister(seed, clients, 120, values, 2)).outcome === 'linearizable'
     },
   )
-  t.doesNotThrow(() => fc.assert(property, fewRuns))
+  await t.resolves(fc.assert(property, fewRuns))
 })
 
 t.test('a history with one impossible read is refused', async (t) => {
@@ -257,7 +257,7 @@ t.test('a history with one impossible read is refused', async (t) => {
       return verdict.outcome === 'violated' && verdict.key === 'k0' && verdict.witness.includes(`get → ${JSON.stringify(value)}`)
     },
   )
-  t.doesNotThrow(() => fc.assert(property, fewRuns))
+  await t.resolves(fc.assert(property, fewRuns))
 })
 
 t.test('the checker agrees with brute force on tiny histories', async (t) => {
@@ -276,7 +276,7 @@ t.test('the checker agrees with brute force on tiny histories', async (t) => {
       return { ...rest, op, ...(op === 'cas' && { from }), ok, invokeUs, returnUs: ok === null ? null : invokeUs + lengthUs }
     })
   const counts = { linearizable: 0, violated: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 6 }), (history) => {
       const expected = hasOrder(history, null) ? 'linearizable' : 'violated'
       counts[expected]++

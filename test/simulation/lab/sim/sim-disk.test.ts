@@ -2,7 +2,7 @@
  * Tests the Raft simulator's model of a disk. `write` starts a sync and returns its delay, `finish` completes it, and `writeNow`
  * is durable at once. A write is "torn" if a crash leaves only part of it.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { SimDisk } from '../../../../lib/lab/sim/sim-disk.js'
@@ -52,9 +52,9 @@ t.test('a crash loses everything that was not synced', (t) => {
   t.end()
 })
 
-t.test('a torn write never separates term from vote and never commits what is not there', (t) => {
+t.test('a torn write never separates term from vote and never commits what is not there', async (t) => {
   const seen = new Set<string>()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const disk = new SimDisk(torn, seededRandom(seed), seededRandom(2))
       disk.writeNow(record({ term: 1, vote: 1, commit: 1 }, entries(1, 4, 1)))
@@ -70,5 +70,4 @@ t.test('a torn write never separates term from vote and never commits what is no
   )
   // Every possible result of the crash, as `TERM LAST_INDEX LAST_ENTRY_TERM COMMIT`.
   t.same([...seen].sort(), ['1 4 1 1', '2 3 2 1', '2 4 1 1', '2 4 2 1', '2 4 2 4'])
-  t.end()
 })

@@ -1,6 +1,5 @@
 /** The user of the stack. Each method gives one command to both skein and the oracle, and `compare` checks that they agree. */
 import { isDeepStrictEqual } from 'node:util'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import type { StackRelease } from '../../../../lib/protocol/contract/releases.js'
 import type { DeployOptions, StackRollbackOptions } from '../../../../lib/protocol/contract/stacks.js'
@@ -57,7 +56,7 @@ export class Operator {
 
   /** Starts a deploy of the files, or a rollback without them. */
   start(files: Files | undefined, options: DeployOptions & StackRollbackOptions = {}): Call {
-    const [{ sim }, release] = [this, deferred<number | undefined>()]
+    const [{ sim }, release] = [this, Promise.withResolvers<number | undefined>()]
     const all: typeof options = {
       ...options,
       onWarning: (text) => sim.record(`  warning: ${text}`),

@@ -2,7 +2,6 @@
  * The world of one history: a real manager and agent on a simulated host, and the programs of the stack. It records what a user
  * could see, and knows nothing of the oracle's predictions.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../../lib/base/errors.js'
 import { pause } from '../../../../lib/base/pause.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
@@ -55,7 +54,7 @@ export class ReleaseSimulation extends Site {
   readonly terminal = new Terminal(this)
   readonly cluster = clusterOver(withFakeBuilds(this.terminal.caller), this.time.clock)
   readonly machine = this.host('h1')
-  readonly violated = deferred<Violation>()
+  readonly violated = Promise.withResolvers<Violation>()
   readonly checker: SiteObserver = {
     mounted: () => undefined,
     check: () => this.#noteContainers(),

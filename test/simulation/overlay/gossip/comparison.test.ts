@@ -6,7 +6,7 @@
  * A row's "owner" is the node that wrote it. A `holder` stores all owners' rows, a `reader` gets them from a holder, and an
  * `author` only publishes its own.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { DigestComparison, ownersPerDigest } from '../../../../lib/overlay/gossip/comparison.js'
@@ -149,7 +149,7 @@ t.test('fingerprints are equal exactly if the contents are, whatever the order o
       .sort()
       .join(' ')
   let equal = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 8 }), fc.array(entry, { maxLength: 8 }), (first, second) => {
       for (const [one, other] of [
         [hold(first), hold(second)],

@@ -2,7 +2,7 @@
  * Tests `SyncBudget`, which limits the bytes that a SWIM member sends in response to requests for its member table, and shares
  * them fairly among the requesters. It allows a burst of 4 MiB, and refills at 8 KiB per millisecond.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../../lib/base/ids.js'
 import { SyncBudget } from '../../../../lib/overlay/swim/sync-budget.js'
@@ -20,7 +20,7 @@ function request(budget: SyncBudget, requester: NodeId, nowMs: number, sizeBytes
   return may
 }
 
-t.test('an occasional requester waits at most a second plus one reply to each other requester', (t) => {
+t.test('an occasional requester waits at most a second plus one reply to each other requester', async (t) => {
   const scenario = fc.record({
     greedy: fc.integer({ min: 1, max: 30 }),
     greedyBytes: fc.integer({ min: 10_000, max: megabyte }),
@@ -28,7 +28,7 @@ t.test('an occasional requester waits at most a second plus one reply to each ot
     everyMs: fc.integer({ min: 100, max: 900 }),
   })
   const waited = { mostMs: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(scenario, ({ greedy, greedyBytes, sizeBytes, everyMs }) => {
       const budget = new SyncBudget()
       const boundMs = 1_000 + (greedy * greedyBytes) / (8 * 1024)
@@ -49,7 +49,6 @@ t.test('an occasional requester waits at most a second plus one reply to each ot
   )
   t.ok(waited.mostMs > 0, 'there was something to wait for')
   t.comment(`${waited.mostMs} ms at most`)
-  t.end()
 })
 
 t.test('the whole budget is used, with one requester or many', (t) => {

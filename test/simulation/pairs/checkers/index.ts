@@ -3,7 +3,6 @@
  * violation (an anomaly) fails the case unless an exception covers it: a rule that tolerates it in limited circumstances, such as
  * during a host's outage.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { SiteObserver } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'
@@ -38,7 +37,7 @@ export class Checkers implements SiteObserver {
   readonly progress: ProgressChecker
   readonly candour: AlertingChecker
   /** Resolves with the first anomaly that no exception covers. */
-  readonly broken = deferred<Anomaly>()
+  readonly broken = Promise.withResolvers<Anomaly>()
   /** The exceptions that have applied in this case. */
   readonly met = new Set<Rule>()
   readonly #sim: PairSimulation

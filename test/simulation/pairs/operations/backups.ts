@@ -4,7 +4,6 @@
  * copy) is removed.
  */
 
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { completeRun } from '../../../../lib/features/backup/off-site/manifest.js'
 import { writeRun } from '../../../../lib/features/backup/off-site/write-run.js'
 import type { MountBackup } from '../../../../lib/model/data/backup-mode.js'
@@ -31,7 +30,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
         await operator.set(`choose the backup mode ${setting.mode}`, { backupModes: [{ target: '/data', ...setting }] })
       const modeNow = () => sim.ledger.settings.backupModes?.[0]?.mode
       const firstMode = modeNow()
-      const saved = deferred()
+      const saved = Promise.withResolvers<void>()
       const backupOptions = {
         caller: terminal.caller,
         clock: time.clock,

@@ -5,7 +5,6 @@
  *
  * `meanwhile` runs the overlapping operation, and `operator.insist` retries a call until it succeeds.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { callerIn } from '../../../../lib/control/client/namespaces.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
@@ -49,10 +48,10 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   await operator.insist(() => stacks.deploy(filesOf(team, 1)), team)
   const key = { name: team, role: 'deployer', namespace: team } as const
   const { id } = await operator.insist(() => cluster.access.create(key, { requestId: `${team}-key` }))
-  const [inner, submitted, stop] = [callerIn(team, sim.terminal.caller), deferred<boolean>(), new AbortController()]
+  const [inner, submitted, stop] = [callerIn(team, sim.terminal.caller), Promise.withResolvers<boolean>(), new AbortController()]
   const call: ControlCaller['call'] = async (method, params, head) => {
     // Simulate a dead client: its call to follow the release never returns.
-    if (method === 'releases.read' && disturbance === 'kill-client') await deferred().promise
+    if (method === 'releases.read' && disturbance === 'kill-client') await Promise.withResolvers<void>().promise
     if (method !== 'releases.submit') return await inner.call(method, params, head)
     // Simulated connections carry no identity, so call the leader directly as the access key.
     const control = sim.leader?.peer?.manager.control

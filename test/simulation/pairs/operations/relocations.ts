@@ -4,7 +4,6 @@
  * was done, so that the checkers can tolerate its unavoidable effects.
  */
 
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { isFinalPhase } from '../../../../lib/model/data/transfer.js'
 import type { TransferCall, VolumeTransfer } from '../../../../lib/protocol/contract/data/transfers.js'
@@ -146,7 +145,7 @@ export interface StartedTransfer {
 export function transfer(sim: PairSimulation, run: (call: TransferCall) => Promise<VolumeTransfer>) {
   return {
     async write(): Promise<StartedTransfer> {
-      const begun = deferred<VolumeTransfer>()
+      const begun = Promise.withResolvers<VolumeTransfer>()
       const ended = run({ wait: true, onProgress: begun.resolve })
       return { ended, to: (await Promise.race([begun.promise, ended])).to }
     },

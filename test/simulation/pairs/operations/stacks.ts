@@ -3,7 +3,6 @@
  * under test, and two that share a secret. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
  * `evidence.succeeded(label, contradiction)` reports a false success if it is given a contradiction.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
 import { namesUsed } from '../../../../lib/model/stacks/generations.js'
 import type { Stack } from '../../../../lib/model/stacks/loaded-stack.js'
@@ -43,7 +42,7 @@ export const stacks = {
       const { operator, cluster, setting, checker } = sim
       const [older, newer] = [operator.newVersion('good'), operator.newVersion('good')]
       const filesOf = ({ spec }: Service, version: string) => ({ loaded: stackOf(withVersion(spec, setting, version)) })
-      const [begun, built, { caller }] = [deferred(), deferred<boolean>(), sim.terminal]
+      const [begun, built, { caller }] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>(), sim.terminal]
       // Simulate a slow build by delaying the response after the deploy has taken its place in the order of deploys.
       const call: ControlCaller['call'] = async (method, params, head) => {
         const response = await caller.call(method, params, head)
@@ -130,7 +129,7 @@ function issueStackCommand(
     version,
     replacesTasks: true,
     async write(before) {
-      const waiting = deferred()
+      const waiting = Promise.withResolvers<void>()
       const ended = run(before, { onProgress: ({ type }) => type === 'waiting' && waiting.resolve() })
       await Promise.race([waiting.promise, ended])
       return { ended, service: await operator.read() }

@@ -2,7 +2,6 @@
  * Operations for the pairwise tests in which clients hold long-lived streams open, so that a stopping task keeps draining. A
  * rollback must finish without waiting for them. `meanwhile` runs the overlapping operation.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isRolling } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -44,7 +43,7 @@ export const streams = {
 
 /** Each running task has a stream until `work` ends. */
 async function withStreams<T>(sim: PairSimulation, work: () => Promise<T>): Promise<T> {
-  const closed = deferred()
+  const closed = Promise.withResolvers<void>()
   sim.record('visitors open streams')
   for (const container of sim.running()) container.stream = closed.promise
   const result = await work()

@@ -3,7 +3,7 @@
  * end, each manager must list exactly the running tasks, and each worker exactly those on its own networks. `NetworkGossipSim`
  * runs the real gossip of managers (m1, m2) and workers (w1 to w3) in virtual time.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   isEndpointGossip,
@@ -160,7 +160,7 @@ t.test(
   'after any tasks, drains, crashes, restarts, partitions and losses each node shows exactly what runs on its networks',
   async (t) => {
     const histories = fc.assert(
-      fc.asyncProperty(fc.array(stepArbitrary, { minLength: 3, maxLength: 40 }), fc.nat(), async (steps, seed) => {
+      fc.property(fc.array(stepArbitrary, { minLength: 3, maxLength: 40 }), fc.nat(), async (steps, seed) => {
         const fault = await play(steps, seed)
         if (fault !== undefined) throw new Error(fault)
       }),

@@ -1,6 +1,6 @@
 /** The fuzzing corpus: valid samples of skein's wire and disk formats, which the fuzz tests mutate and feed to the decoders. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { NodeId } from '../../../../lib/base/ids.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { channels, encode, framesOf } from '../../../../lib/base/wire/index.js'
@@ -179,7 +179,7 @@ export const gossipMessages: readonly Uint8Array[] = (
   ] satisfies readonly GossipMessage[]
 ).map(encodeGossip)
 
-const storeHistories = fc.sample(commands, { numRuns: 12, seed: 7 })
+const storeHistories = await fc.sample(commands, { numRuns: 12, seed: 7 })
 
 export const storeCommands: readonly Uint8Array[] = storeHistories.flat().map(encodeCommand)
 

@@ -4,7 +4,6 @@
  */
 import { readFile } from 'node:fs/promises'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { createPeer, processDriver } from '../../../../lib/index.js'
 import { eventually } from '../../../cluster/support.js'
 import { launchBrowser, noBrowser, openPage } from '../../../support/browser.js'
@@ -91,7 +90,7 @@ async function runLogPageTests(t: Test, count: number): Promise<void> {
   })
 
   await t.test('a submitted change cannot be cancelled, and its outcome is shown after its dialog closes', async (t) => {
-    const stall = deferred()
+    const stall = Promise.withResolvers<void>()
     await page.route('**/api/action', (route) => stall.promise.then(() => route.continue()))
     await go('services/odd')
     await page.getByRole('region', { name: 'Spec' }).getByText('task.command').waitFor()

@@ -89,7 +89,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     for (const n of all) t.equal(await on(n, 'tail -c 7 /proc/$(systemctl show --value -p MainPID skein)/exe'), 'patched')
     t.strictSame(await ids(), before, 'restarts of Docker and skein keep every task')
 
-    for (const due = new Set(all); due.size > 0; ) {
+    for (const due = new Set(all); due.size > 0;) {
       // Prefer the server that runs the website, so that its task moves as often as possible.
       const site = await hostOf('site_web')
       const n = due.has(site) ? site : Math.min(...due)

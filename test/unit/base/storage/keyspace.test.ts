@@ -2,7 +2,7 @@
  * Property tests for storage keys. `makeKey` encodes a tuple of strings and numbers (the parts) as bytes that sort in the tuple's
  * order.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { compareBytes } from '../../../../lib/base/bytes.js'
 import { type KeyPart, keysUnder, makeKey, prefixRange } from '../../../../lib/base/storage/index.js'
@@ -13,18 +13,18 @@ const number = fc.oneof(fc.nat(300), fc.maxSafeInteger().map(Math.abs))
 const parts = fc.array(fc.oneof(text, number), { maxLength: 4 })
 
 t.test('any parts round-trip through a key', async (t) => {
-  fc.assert(fc.property(parts, (list) => t.strictSame(readKey(makeKey(...list)), list)))
+  await fc.assert(fc.property(parts, (list) => t.strictSame(readKey(makeKey(...list)), list)))
 })
 
 t.test('keys sort as their parts do', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(parts, parts, (a, b) => t.equal(compareBytes(makeKey(...a), makeKey(...b)), compareParts(a, b))),
     { numRuns: 500 },
   )
 })
 
 t.test('keysUnder holds exactly the keys that begin with the parts', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(parts, parts, (prefix, list) => {
       const { gte, lt } = keysUnder(...prefix)
       const key = makeKey(...list)
@@ -45,7 +45,7 @@ t.test('a prefix that consists only of 0xff bytes has no upper bound', async (t)
 
 t.test('arbitrary bytes are either parsed as a key or refused cleanly', async (t) => {
   let rejected = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       try {
         readKey(bytes)

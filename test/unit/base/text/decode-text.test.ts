@@ -1,5 +1,5 @@
 /** Tests how a user's text is decoded, and which encodings are refused. A mark is a byte order mark. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { decodeText, intactText, textOfFile, textOfStdin } from '../../../../lib/base/text/decode-text.js'
 import { folderInMemory } from '../../../../lib/runtime/files/folder.js'
@@ -21,10 +21,9 @@ const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
 }
 
 for (const [name, encode] of Object.entries(encodings)) {
-  t.test(`${name}: any text survives a round trip`, (t) => {
+  t.test(`${name}: any text survives a round trip`, async (t) => {
     const text = fc.string({ unit: 'grapheme' }).filter((each) => !/[\0\uFFFD]/.test(each))
-    t.doesNotThrow(() => fc.assert(fc.property(text, (each) => intactText(decodeText(encode(`A=${each}`))) === `A=${each}`)))
-    t.end()
+    await t.resolves(fc.assert(fc.property(text, (each) => intactText(decodeText(encode(`A=${each}`))) === `A=${each}`)))
   })
 }
 

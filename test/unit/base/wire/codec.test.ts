@@ -2,7 +2,7 @@
  * Tests the MessagePack codec, including malformed input. `scanMessagePack` validates bytes without decoding them, and returns
  * what is wrong, or undefined.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../../lib/base/assert.js'
 import { isSkeinError } from '../../../../lib/base/errors.js'
@@ -29,7 +29,7 @@ const plainValue = fc.letrec((tie) => ({
 })).value
 
 t.test('any plain value survives a round trip', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(plainValue, (value) => {
       const bytes = encode(value)
       t.equal(scanMessagePack(bytes), undefined)
@@ -54,7 +54,7 @@ t.test('an encoded value never retains a much larger buffer', async (t) => {
 
 t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to anything else', async (t) => {
   let rejected = 0
-  fc.assert(
+  await fc.assert(
     fc.property(plainValue, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 }), (value, changes) => {
       const bytes = Uint8Array.from(encode(value))
       for (const [at, byte] of changes) bytes[at % bytes.length] = byte
@@ -71,7 +71,7 @@ t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to an
 })
 
 t.test('random bytes either decode or are refused cleanly', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       if (scanMessagePack(bytes) !== undefined)
         return void t.throws(() => decode(bytes, limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })

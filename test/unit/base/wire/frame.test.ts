@@ -4,7 +4,7 @@
  * The header's bytes are: 0 the protocol version, 1 the channel, 2 the flags (1 means that more frames follow), 3 reserved, and 4
  * to 7 the payload length. The first argument of `framesOf` is the version.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import {
@@ -85,7 +85,7 @@ for (const [title, bytes, path] of wrong) {
 
 t.test('random bytes are frames or ERR_SKEIN_BAD_MESSAGE', async (t) => {
   let frames = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       try {
         new FrameAssembler().add(readFrame(bytes))

@@ -4,7 +4,6 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { CallQueue } from '../../../../lib/control/client/connection/call-queue.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
@@ -12,7 +11,7 @@ import { openHarness } from '../../protocol/store/harness.js'
 
 t.test('a queued call keeps its original bytes and its deadline, and a rejected or aborted one is never sent', async (t) => {
   const { clock } = await openHarness({ seed: 1 })
-  const [responded, sent] = [deferred(), [] as string[]]
+  const [responded, sent] = [Promise.withResolvers<void>(), [] as string[]]
   const call = async (_: string, { key, value }: { key?: string; value?: Uint8Array }, { deadlineMs }: CallHead) => {
     if (key !== 'first') sent.push(`${key} ${String(value)} ${deadlineMs}`)
     await responded.promise

@@ -20,7 +20,7 @@ async function pages(lines: readonly LogLine[], head: number): Promise<string[]>
     )
     yield* sorted.filter(({ at }) => at.getTime() >= sinceMs).slice(0, head && Math.min(head, 10_000))
   }
-  for (let before = -1; before < found.length; ) {
+  for (let before = -1; before < found.length;) {
     before = found.length
     for await (const line of logPage(read, { follow: false, head }, after)) {
       found.push(line.text)

@@ -4,7 +4,6 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { PutBatcher } from '../../../../lib/control/client/connection/put-batcher.js'
@@ -101,7 +100,7 @@ t.test('a malformed batch is refused', async (t) => {
 })
 
 t.test('while a put awaits its response, the puts of separate callbacks share a call', async (t) => {
-  const [sent, responded] = [[] as string[], deferred()]
+  const [sent, responded] = [[] as string[], Promise.withResolvers<void>()]
   const call = async (method: string, { puts }: { puts?: unknown[] }) => {
     sent.push(`${method} ${puts?.length ?? 1}`)
     await responded.promise

@@ -3,7 +3,7 @@
  * joins them again.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/index.js'
 import { type AssignmentPiece, joinPieces, piecesOf } from '../../../../lib/protocol/contract/peers/assignment-pieces.js'
@@ -38,7 +38,7 @@ async function joined(items: readonly AssignmentPiece[]): Promise<Assignments[]>
 t.test('messages of any size arrive whole, over a link that takes 1 MiB at a time', async () => {
   const specBytes = fc.array(fc.constantFrom(1, 200_000), { minLength: 1, maxLength: 8 })
   const message = fc.tuple(specBytes, fc.constantFrom(0, 1, 9, 2_100), fc.constantFrom(0, 3, 2_100))
-  const property = fc.asyncProperty(fc.array(message, { maxLength: 2 }), async (shapes) => {
+  const property = fc.property(fc.array(message, { maxLength: 2 }), async (shapes) => {
     const messages = shapes.map((shape) => messageOf(...shape))
     const sizes = ({ set, ...rest }: Assignments) => ({ ...rest, set: set.map((task) => [task.id, task.spec.env.LARGE?.length]) })
     assert.deepEqual((await joined(messages.flatMap((each) => [...piecesOf(each)]))).map(sizes), messages.map(sizes))

@@ -6,7 +6,7 @@
  * `service.slot.generation`.
  */
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { AssignmentFeed } from '../../../../lib/control/dispatcher/assignments.js'
 import type { Assignments } from '../../../../lib/protocol/contract/peers/session.js'
@@ -71,9 +71,9 @@ t.test('later messages hold only changes that concern the worker', async (t) => 
 })
 
 t.test('applying every incremental message gives the same state as a complete message', async (t) => {
-  fc.assert(
+  await fc.assert(
     // `commands` generates random sequences of store commands. `checks` decides after which of them the worker gets a message.
-    fc.property(commands, fc.infiniteStream(fc.boolean()), (all, checks) => {
+    fc.property(commands, fc.iterator(fc.boolean()), (all, checks) => {
       const tables = new Tables()
       const id = nodeIds[0] as string
       const feed = new AssignmentFeed(id)

@@ -3,11 +3,10 @@
  * its process has exited. `confirm(node, delayMs)` schedules a probe, and `drop` cancels it.
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { type DialResult, ExitProbes } from '../../../../lib/control/dispatcher/exit-probes.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 
-function setUp(dialResult: DialResult | Deferred<DialResult>) {
+function setUp(dialResult: DialResult | PromiseWithResolvers<DialResult>) {
   const clock = new ManualClock()
   const dialled: string[] = []
   const refused: string[] = []
@@ -54,7 +53,7 @@ t.test('a node that accepts connections is dialled three times in all; an unresp
 })
 
 t.test('a dial result is ignored if the node has made contact meanwhile', async (t) => {
-  const response = deferred<DialResult>()
+  const response = Promise.withResolvers<DialResult>()
   const { confirmations, dialled, refused, pass } = setUp(response)
   confirmations.confirm('a', 500)
   await pass(500)
@@ -69,7 +68,7 @@ t.test('a dial result is ignored if the node has made contact meanwhile', async 
 })
 
 t.test('when a thousand links end together, 64 nodes are dialled at a time', async (t) => {
-  const response = deferred<DialResult>()
+  const response = Promise.withResolvers<DialResult>()
   const { confirmations, dialled, refused, pass } = setUp(response)
   for (let node = 0; node < 1_000; node++) confirmations.confirm(`n${node}`, 500)
   await pass(500)

@@ -3,7 +3,6 @@
  * long ago it last replied to each node (`NodeContacts`).
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { NodeContacts } from '../../../../lib/control/dispatcher/contacts.js'
 import { LeaderConfirmation } from '../../../../lib/control/dispatcher/leader-confirmation.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
@@ -15,11 +14,11 @@ async function flush(): Promise<void> {
 
 /** Starts a confirmation round every second. The test settles each round through `rounds`. */
 function startConfirming(clock = new ManualClock()) {
-  const rounds: Deferred<void>[] = []
+  const rounds: PromiseWithResolvers<void>[] = []
   const confirmation = new LeaderConfirmation({
     clock,
     confirm: () => {
-      const round = deferred()
+      const round = Promise.withResolvers<void>()
       rounds.push(round)
       return round.promise
     },

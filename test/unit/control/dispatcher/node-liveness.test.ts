@@ -6,7 +6,7 @@
  * minute if a third of them stop responding together, because the leader itself may be partitioned. In a result, `held` lists the
  * nodes that would be down without the brake, and `wakeAtMs` is when to evaluate again.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   evaluateNodes,
@@ -351,7 +351,7 @@ t.test(
       },
       { requiredKeys: ['state', 'heardMs', 'session'] },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(input, { minLength: 1, maxLength: 12 }), (all) => {
         const nowMs = 100_000
         const first = evaluate(nowMs, all)

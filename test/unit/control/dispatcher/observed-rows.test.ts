@@ -2,7 +2,7 @@
  * Tests which gossip rows the leader accepts. Workers publish the state of each task as a row, keyed by the task's id
  * (`service.slot.generation`), and `findInRows` turns rows into updates for the store.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { read } from '../../../../lib/base/wire/decode.js'
 import { findInRows, freshLoad, type ObservedRow } from '../../../../lib/control/dispatcher/observed-rows.js'
@@ -88,7 +88,7 @@ t.test('for any rows: only known tasks of the row’s owner advance, and a secon
     key: fc.constantFrom(...ids, 'service00001.1.2', 'service00002.1.1', 'nonsense'),
     value: fc.record({ state: fc.constantFrom<TaskState>(...reportedStates), message: fc.constant('m') }),
   })
-  const batches = fc.sample(fc.array(any, { maxLength: 12 }), { numRuns: 200, seed: 11 })
+  const batches = await fc.sample(fc.array(any, { maxLength: 12 }), { numRuns: 200, seed: 11 })
   for (const rows of batches) {
     const before = new Map([...view.tasks()].map((task) => [task.handle, task]))
     const updates = findInRows(rows, view)

@@ -2,7 +2,7 @@
  * Tests `PayloadFeed`, with which the leader sends a worker the payloads (secrets or configs) that its tasks need. `next` returns
  * the pieces that fit in a number of bytes, and `dropped` lists the payloads that the worker no longer needs.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { PayloadFeed } from '../../../../lib/control/dispatcher/payload-feed.js'
 
@@ -18,7 +18,7 @@ t.test('a worker that follows the feed holds exactly the needed payloads, and re
   // Each step sets the needed payloads and the size limit of a message. `beginsAnew` starts a new stream, which resends
   // everything.
   const step = fc.record({ needed: fc.subarray(ids), beginsAnew: fc.boolean(), availableBytes: fc.integer({ min: 1, max: 50 }) })
-  const run = (): void =>
+  const run = () =>
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const feed = new PayloadFeed()
@@ -48,7 +48,7 @@ t.test('a worker that follows the feed holds exactly the needed payloads, and re
         return true
       }),
     )
-  t.doesNotThrow(run, 'in all histories')
+  await t.resolves(run(), 'in all histories')
 })
 
 t.test('a large payload is sent in pieces, and can be dropped and restarted midway', async (t) => {

@@ -3,7 +3,7 @@
  * broken connection (link). An "expected" node is in the cluster but has not registered with this leader. Numeric arguments are
  * times in milliseconds.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { beatPeriodMs, graceMs, provenDeadMs } from '../../../../lib/control/dispatcher/heartbeat.js'
@@ -13,7 +13,7 @@ const settings = { heartbeatMs: 1000, graceFactor: 3, pauseToleranceMs: 30_000 }
 const make = (): WorkerSessions => new WorkerSessions(seededRandom(1))
 
 t.test('heartbeat intervals are jittered, and never exceed heartbeatMs', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 10, max: 60_000 }), (seed, heartbeatMs) => {
       const period = beatPeriodMs({ heartbeatMs }, seededRandom(seed))
       return period >= Math.floor(heartbeatMs * 0.75) && period <= heartbeatMs

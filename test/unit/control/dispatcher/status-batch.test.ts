@@ -4,19 +4,18 @@
  * unless a batch is full.
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { StatusBatch } from '../../../../lib/control/dispatcher/status-batch.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 
 /** A batch of numbers, merged by taking the maximum. Each proposal stays pending until the test settles its `response`. */
 function make(options: { readonly itemsMax?: number; readonly waitingMax?: number } = {}) {
   const clock = new ManualClock()
-  const proposed: { readonly values: readonly number[]; readonly response: Deferred<void> }[] = []
+  const proposed: { readonly values: readonly number[]; readonly response: PromiseWithResolvers<void> }[] = []
   const batch = new StatusBatch<string, number>({
     clock,
     merge: Math.max,
     propose: (values) => {
-      const response = deferred()
+      const response = Promise.withResolvers<void>()
       proposed.push({ values, response })
       return response.promise
     },

@@ -4,7 +4,6 @@
  * to run tasks.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { MemoryStorage } from '../../../../lib/base/storage/index.js'
 import { Dispatcher } from '../../../../lib/control/dispatcher/index.js'
@@ -53,7 +52,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
     if (store.view().node(id) === undefined) await submit(...node(id))
     const driver = new FakeDriver()
     let connection = new AbortController()
-    let healed = deferred()
+    let healed = Promise.withResolvers<void>()
     healed.resolve()
     const agent = new Agent({
       node: id,
@@ -82,7 +81,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
       storage,
       starts: () => driver.calls.filter((call) => call.startsWith('start ')),
       cut: () => {
-        healed = deferred()
+        healed = Promise.withResolvers<void>()
         connection.abort()
         connection = new AbortController()
       },

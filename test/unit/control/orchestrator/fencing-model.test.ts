@@ -4,7 +4,7 @@
  * clock drift. A replacement must never start before the old task has stopped, and must start eventually.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { momentOf } from '../../../../lib/base/moment.js'
@@ -180,7 +180,7 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
 
 t.test('a replacement never starts before the old task has stopped, and starts eventually', async () => {
   await fc.assert(
-    fc.asyncProperty(scenario, async (each) => {
+    fc.property(scenario, async (each) => {
       const { startedAtMs, overAtMs } = await simulate(each)
       assert(overAtMs !== undefined, 'the old task was stopped')
       assert(overAtMs <= startedAtMs, `over at ${overAtMs}, the next at ${startedAtMs}`)

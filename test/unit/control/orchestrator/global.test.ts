@@ -5,7 +5,7 @@
  * `present` is the service as the API shows it. `settle` plans and moves tasks to their desired states; `settleWithin` also
  * advances time.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { summaryOf } from '../../../../lib/scheduler/index.js'
 import { planPlacement } from '../../scheduler/plan-placement.js'
@@ -98,5 +98,5 @@ await t.test('after any history each node runs exactly one task, and no node eve
     cluster.settleWithin(600_000)
     return cluster.where(agent) === 'n0 n1 n2'
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 40, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 40, seed: 1 }))
 })

@@ -5,7 +5,7 @@
  * tasks, `where` names their nodes, and `behindMs` sets the wall clock back. `retryFailedOps` returns the operations with which a
  * repeated deploy retries a failure.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { drainOps, retryFailedOps } from '../../../../lib/control/orchestrator/index.js'
@@ -107,7 +107,7 @@ t.test('every scheduled time is covered by exactly one event, whether it ran or 
     }
     return nextMs > cluster.nowMs && nextMs - minuteMs <= cluster.nowMs
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 5, numRuns: 60 }))
+  await t.resolves(fc.assert(property, { seed: 5, numRuns: 60 }))
 })
 
 t.test('the events of successful runs evict neither a service event nor a failed run', async (t) => {

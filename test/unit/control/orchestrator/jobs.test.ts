@@ -5,7 +5,7 @@
  * `where` names their nodes, `make` sets a node's availability, and `behindMs` sets the wall clock back. `picture` lists tasks as
  * `slot.generation desired observed`.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { retryFailedOps } from '../../../../lib/control/orchestrator/index.js'
 import { oneOffRetentionMs } from '../../../../lib/control/orchestrator/jobs/plan-runs.js'
@@ -58,7 +58,7 @@ await t.test('through failures and drains, a job keeps to `parallel` and succeed
     }
     return done.length === completions && new Set(done).size === completions && cluster.present(job).job?.state === 'succeeded'
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 30, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 30, seed: 1 }))
 })
 
 await t.test('a job fails after three restarts of a slot, and a new deploy continues with that slot', async (t) => {

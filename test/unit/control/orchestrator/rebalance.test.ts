@@ -5,7 +5,7 @@
  * `where` lists the node of each running task. `plan` only runs the planners, and `obey` moves tasks to their desired states.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { rebalancePlanOf, rejectBusyRebalance } from '../../../../lib/control/orchestrator/index.js'
 import { isTerminal } from '../../../../lib/model/tasks/task.js'
@@ -30,7 +30,7 @@ const begin = (sim: PlacementSimulation): void => sim.apply({ op: 'rebalance.beg
 /** Runs a requested rebalance to its end. Returns the fewest running replicas and the most live tasks seen. */
 function play(sim: PlacementSimulation): { least: number; most: number } {
   const seen = { least: Number.POSITIVE_INFINITY, most: 0 }
-  for (begin(sim); recordOf(sim)?.state === 'moving'; ) {
+  for (begin(sim); recordOf(sim)?.state === 'moving';) {
     sim.plan()
     seen.least = Math.min(seen.least, new Set(sim.running(id).map(({ slot }) => slot)).size)
     seen.most = Math.max(seen.most, sim.tasks(id).filter(({ observed }) => !isTerminal(observed)).length)
@@ -200,5 +200,5 @@ t.test('any cluster is evened out by the planned number of moves, which without 
     assert.equal(play(sim).least, replicas)
     assert.deepEqual([recordOf(sim)?.state, recordOf(sim)?.moved, planOf(sim).count], ['done', count, 0])
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 40, seed: 41 }))
+  await t.resolves(fc.assert(property, { numRuns: 40, seed: 41 }))
 })

@@ -5,7 +5,6 @@
  * services.
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { Reconciler } from '../../../../lib/control/orchestrator/index.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
@@ -68,9 +67,9 @@ class ReconcilerHarness {
 t.test('nothing is planned until the leader has caught up, even if catching up needs retries', async (t) => {
   const bench = new ReconcilerHarness()
   bench.cluster.nodes(2)
-  const requests: Deferred<void>[] = []
+  const requests: PromiseWithResolvers<void>[] = []
   bench.caughtUp = () => {
-    const one = deferred()
+    const one = Promise.withResolvers<void>()
     requests.push(one)
     return one.promise
   }
@@ -95,7 +94,7 @@ t.test('a reconciler that is stopped before it has caught up ends, and has plann
   const bench = new ReconcilerHarness()
   bench.cluster.nodes(1)
   bench.cluster.service('web')
-  bench.caughtUp = () => deferred().promise
+  bench.caughtUp = () => Promise.withResolvers<void>().promise
   await bench.start()
   await bench.reconciler.stop()
   t.equal(bench.submitted.length, 0)
@@ -170,10 +169,10 @@ t.test('one command is under way at a time', async (t) => {
   const bench = new ReconcilerHarness()
   bench.cluster.nodes(1)
   for (const name of ['a', 'b', 'c']) bench.cluster.service(name, { replicas: 4_000 })
-  let open: Deferred<unknown> | undefined
+  let open: PromiseWithResolvers<unknown> | undefined
   bench.onSubmit = (ops) => {
     t.equal(open, undefined, 'the one before was answered')
-    const response = deferred<unknown>()
+    const response = Promise.withResolvers<unknown>()
     open = response
     t.ok(ops.length > 0)
     return response.promise
@@ -182,7 +181,7 @@ t.test('one command is under way at a time', async (t) => {
   for (let commands = 1; commands <= 3; commands++) {
     await bench.clock.advance(1_000)
     t.equal(bench.submitted.length, commands)
-    const response = open as unknown as Deferred<unknown>
+    const response = open as unknown as PromiseWithResolvers<unknown>
     bench.cluster.apply(...(bench.submitted.at(-1) ?? []))
     open = undefined
     response.resolve({ ok: true })

@@ -5,7 +5,7 @@
  * their desired states. `picture` lists tasks as `slot.generation desired observed`; a slot is one replica.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { Task, TaskState } from '../../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
@@ -122,7 +122,7 @@ t.test('a returning node keeps every running task that has not been replaced', a
     fc.record({ type: fc.constantFrom('down' as const, 'up' as const), node: fc.nat(3) }),
     fc.record({ type: fc.constant('obey' as const), every: fc.integer({ min: 1, max: 3 }) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.array(step, { maxLength: 25 }), (replicas, steps) => {
       const cluster = new BenchCluster()
       const nodes = cluster.nodes(4)

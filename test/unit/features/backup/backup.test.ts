@@ -3,7 +3,7 @@
  * "Sealed" means encrypted, and the founder is the first manager of the restored cluster.
  */
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, type SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -96,7 +96,7 @@ t.test('a restore preserves the contents, with versions above all those of the o
     },
   ])
   await fc.assert(
-    fc.asyncProperty(commands, fc.integer({ min: 1, max: 5_000 }), async (all, cutBytes) => {
+    fc.property(commands, fc.integer({ min: 1, max: 5_000 }), async (all, cutBytes) => {
       const old = new Tables()
       for (const [at, each] of [bootstrap, ...all].entries()) applyCommand(old, each, at + 1)
       const now = restored(bytesOf(old), { cutBytes })
@@ -212,13 +212,13 @@ t.test('a truncated, altered or too new backup and a wrong passphrase each get t
   const intact = bytesOf(tables)
   t.equal([...restored(intact).keys('')].length, 3)
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.nat(headBytes), fc.nat(intact.length - 1)), (length) => {
       const { code, message } = rejectionOf(() => restored(intact.subarray(0, length)))
       deepStrictEqual([code, /truncated/.test(message)], ['ERR_SKEIN_CORRUPT', true])
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(intact.length - 1), fc.integer({ min: 1, max: 255 }), (at, by) => {
       const changed = Buffer.from(intact)
       changed[at] = (changed[at] ?? 0) ^ by

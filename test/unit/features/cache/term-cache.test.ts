@@ -3,7 +3,7 @@
  * batch needs in order to set values. A "ticket" comes from `reserve`, and lets `fill` store a value only if the key was not
  * written meanwhile.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { TermCache } from '../../../../lib/features/cache/term-cache.js'
 import type { CacheOp, KeyPage } from '../../../../lib/model/apps/cache.js'
@@ -42,7 +42,7 @@ t.test('the least recently used entry is evicted first', async (t) => {
 t.test('the limit always holds, and no namespace within an equal share loses an entry', async (t) => {
   const names = ['a', 'b', 'c']
   const write = fc.tuple(fc.constantFrom(...names), fc.nat(30), fc.nat(9_000))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 200, size: 'max' }), (writes) => {
       const { run, usage } = open(60_000)
       return writes.every(([writer, key, size]) => {
@@ -101,7 +101,7 @@ t.test('the work of one batch is bounded', async (t) => {
   const { cache, run, usage } = open()
   run(Array.from({ length: 25_000 }, (_, at) => set(`k${at}`)))
   const listed: string[] = []
-  for (let page: KeyPage | undefined; page === undefined || page.next; ) {
+  for (let page: KeyPage | undefined; page === undefined || page.next;) {
     page = run([{ op: 'keys', prefix: 'k', ...(page?.next && { cursor: page.next }) }])[0] as KeyPage
     listed.push(...page.keys)
     run(page.keys.flatMap((key) => [{ op: 'delete', key }, set(key)]))

@@ -6,7 +6,6 @@
  * tells a process that it is the leader.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Turn } from '../../../../lib/index.js'
 import { dutiesMax } from '../../../../lib/protocol/store/resources/lease/run-ops.js'
 import { SimCluster } from './sim-cluster.js'
@@ -45,7 +44,7 @@ t.test('work that throws is reported, and its retry backoff grows across all pee
 
 t.test('a stop waits for the work to settle before another peer begins', async (t) => {
   const cluster = await SimCluster.open()
-  const [a, b, cleanup] = [cluster.start('a'), cluster.start('b'), deferred()]
+  const [a, b, cleanup] = [cluster.start('a'), cluster.start('b'), Promise.withResolvers<void>()]
   let begins = 0
   a.app.singleton('x', () => cleanup.promise)
   b.app.singleton('x', () => begins++)
@@ -61,7 +60,7 @@ t.test('a stop waits for the work to settle before another peer begins', async (
 
 t.test('work that ignores its signal is reported, and its process gets no new turn until it settles', async (t) => {
   const cluster = await SimCluster.open()
-  const [a, stuck] = [cluster.start('a'), deferred()]
+  const [a, stuck] = [cluster.start('a'), Promise.withResolvers<void>()]
   let begins = 0
   a.app.onLeader(() => (begins++ === 0 ? stuck.promise : undefined))
   a.leadsIn(1)
@@ -77,7 +76,7 @@ t.test('work that ignores its signal is reported, and its process gets no new tu
 
 t.test('balancing waits for work that ignores its signal, and only such a holder can be released', async (t) => {
   const cluster = await SimCluster.open()
-  const [a, b, done] = [cluster.start('a'), cluster.start('b'), deferred()]
+  const [a, b, done] = [cluster.start('a'), cluster.start('b'), Promise.withResolvers<void>()]
   const moved: string[] = []
   for (const name of 'wxyz') a.app.singleton(name, () => done.promise)
   await cluster.run(500)
@@ -96,7 +95,7 @@ t.test('balancing waits for work that ignores its signal, and only such a holder
 
 t.test('a withdrawn singleton keeps its name after its stop has stopped waiting', async (t) => {
   const cluster = await SimCluster.open()
-  const [a, b, done] = [cluster.start('a'), cluster.start('b'), deferred()]
+  const [a, b, done] = [cluster.start('a'), cluster.start('b'), Promise.withResolvers<void>()]
   let begins = 0
   const registration = a.app.singleton('x', () => done.promise)
   b.app.singleton('x', () => begins++)
@@ -129,7 +128,7 @@ t.test('a name that another process uses for another kind is reported until it i
   const cluster = await SimCluster.open()
   const [a, b] = [cluster.start('a'), cluster.start('b')]
   const lock = await cluster.settle(a.app.locks.acquire('x'))
-  const begun = deferred<Turn>()
+  const begun = Promise.withResolvers<Turn>()
   b.app.singleton('x', begun.resolve)
   t.throws(() => b.app.cron('x', '@daily', () => undefined), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
   await cluster.run(200)

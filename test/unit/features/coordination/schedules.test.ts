@@ -3,7 +3,7 @@
  * was lost with its process is not repeated, and times that pass during a run are dropped. With `'run-once'`, one run makes up
  * for them. `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it until a promise settles.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { pause } from '../../../../lib/base/pause.js'
 import { latestTime } from '../../../../lib/features/coordination/due-time.js'
@@ -194,7 +194,7 @@ t.test('at most eight ranges cover all started times, in whatever order they are
     const spans = times.reduce<readonly ScheduledRange[]>((all, ms) => withSpan(all, { fromMs: ms, toMs: ms }), [])
     return spans.length <= 8 && times.every((ms) => spans.some(({ fromMs, toMs }) => fromMs <= ms && ms <= toMs))
   })
-  t.doesNotThrow(() => fc.assert(property))
+  await t.resolves(fc.assert(property))
 })
 
 t.test('a schedule that is mistyped or never fires is refused at once', async (t) => {

@@ -4,7 +4,6 @@
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { whenAborted } from '../../../../lib/base/async/abort.js'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
@@ -254,7 +253,7 @@ export class SimProcess {
 
   #call(method: Exclude<keyof Leader['handlers'], StreamMethod>, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
-    const result = deferred<unknown>()
+    const result = Promise.withResolvers<unknown>()
     const cancel = this.clock.after(this.responseTimeoutMs, () => result.reject(this.silence))
     const arrive = async (): Promise<void> => {
       const response = (this.stuckWith ?? this.#cluster.leader).handlers[method](readParams(method, params) as never, {

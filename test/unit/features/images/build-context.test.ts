@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { openContext } from '../../../../lib/features/images/index.js'
 import { ContextFile } from '../../../../lib/runtime/drivers/docker/build/context-file.js'
@@ -37,7 +37,7 @@ t.test('tar reads the context, without what .dockerignore excludes', needsProgra
 
 t.test('the building node reads any name and content back, and refuses a damaged archive cleanly', async (t) => {
   const names = fc.string({ unit: fc.constantFrom('a', ' ', '=', '\n', '\xe9'), minLength: 1, maxLength: 200, size: 'max' })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     names,
     fc.uint8Array({ maxLength: 1_100 }),
     fc.nat(),

@@ -2,7 +2,7 @@
  * Tests parts of image builds without an engine: the choice between BuildKit and the classic builder, the decoding of BuildKit's
  * protobuf progress messages, and the pruning of the build cache.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { readDockerfile } from '../../../../lib/model/data/dockerfile.js'
 import {
@@ -51,8 +51,8 @@ t.test('a protobuf message round-trips, and arbitrary bytes fail cleanly', async
       return (error as Error).name === 'RangeError'
     }
   })
-  t.doesNotThrow(() => fc.assert(same, { seed: 1, numRuns: 500 }))
-  t.doesNotThrow(() => fc.assert(clean, { seed: 1, numRuns: 2_000 }))
+  await t.resolves(fc.assert(same, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(clean, { seed: 1, numRuns: 2_000 }))
 })
 
 t.test('each step is printed once, and its output carries its number', async (t) => {

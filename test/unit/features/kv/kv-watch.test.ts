@@ -3,13 +3,12 @@
  * the reader may be out of date.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { watchKeys } from '../../../../lib/features/kv/kv-watch.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
 
 t.test('a watch without a response reports stale and then resumes', async (t) => {
-  const [clock, contact] = [new ManualClock(), deferred()]
+  const [clock, contact] = [new ManualClock(), Promise.withResolvers<void>()]
   async function* stream(_method: string, params: object) {
     t.match(params, { prefix: 'a/', since: 7 })
     await contact.promise

@@ -2,7 +2,7 @@
  * Tests batched key-value puts. Puts with consecutive request ids (`p~0`, `p~1`…) form a "run", which
  * shares one row in the store's table for deduplicating retries. Each put must still behave like a command of its own.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { submitPuts } from '../../../../lib/features/kv/gathered-puts.js'
@@ -52,7 +52,7 @@ t.test('outcomes and keys equal those without runs, across refusals, retries and
     from: fc.nat(10),
     keys: fc.array(fc.constantFrom('a', 'a', 'b', '')),
   })
-  const property = fc.asyncProperty(fc.array(fc.tuple(call, fc.boolean())), async (calls) => {
+  const property = fc.property(fc.array(fc.tuple(call, fc.boolean())), async (calls) => {
     const [together, apart] = [await open(), await open()]
     // A put that is sent alone forms no run.
     const submitEach = async (puts: readonly Put[]) => (await Promise.all(puts.map((put) => apart.submit([put])))).flat()
@@ -123,5 +123,5 @@ t.test("only ids in the client's numbered format are parsed as numbered", async 
     const read = readNumberedId(id)
     return read === undefined || (numberedId(read.prefix, read.number) === id && read.number < 256)
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 2_000 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 2_000 }))
 })

@@ -1,5 +1,5 @@
 /** Tests labels and environment variables whose names are special in JavaScript objects, such as `constructor` and `__proto__`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { checkLabels } from '../../../../lib/model/nodes/check-node.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
@@ -29,14 +29,13 @@ const entryPoints: Readonly<Record<string, (texts: Texts) => unknown>> = {
 const names = ['constructor', 'prototype', 'toString', 'hasOwnProperty', 'valueOf', 'a', 'zone']
 
 for (const [entryPoint, take] of Object.entries(entryPoints)) {
-  t.test(`${entryPoint}: keys with names of JavaScript's own are kept as any other`, (t) => {
-    fc.assert(
+  t.test(`${entryPoint}: keys with names of JavaScript's own are kept as any other`, async (t) => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.constantFrom(...names)), (keys) => {
         t.strictSame(Object.entries(take(texts(keys)) as Texts), Object.entries(texts(keys)))
       }),
       { numRuns: 30 },
     )
-    t.end()
   })
 
   t.test(`${entryPoint}: __proto__ is refused by name, not left out`, (t) => {

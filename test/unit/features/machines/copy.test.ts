@@ -5,7 +5,7 @@
  */
 import { deepStrictEqual } from 'node:assert'
 import { setImmediate } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -50,7 +50,7 @@ t.test('every replica applies each command once, whatever happens to its tables'
   // `capture` takes a checkpoint, and `switch` makes it current. `send` replicates the log to the follower, and `install` a Raft
   // snapshot. `promote` gives the follower an empty store, as when it becomes a manager again. `turn` lets the event loop run.
   const step = fc.constantFrom('append', 'append', 'many', 'throw', 'capture', 'switch', 'send', 'install', 'promote', 'turn')
-  const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {
     const lead = await leader()
     const open = () => Store.open({ clock: lead.clock, random: seededRandom(2) })
     let store = await open()

@@ -5,7 +5,7 @@
  *
  * Also tests the digests of results, which reveal replicas that have diverged.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { MachineDigests } from '../../../../lib/features/machines/digests.js'
 import {
@@ -84,7 +84,7 @@ t.test('digests agree wherever two replicas began, and differ if one result does
     const [own, restored, differing] = [full, late, other].map((each) => each.between(3 * from, 3 * values.length))
     return own !== undefined && own === restored && (own === differing) === changed < from && late.between(-1, 3) === undefined
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 35 }))
+  await t.resolves(fc.assert(property, { seed: 35 }))
 })
 
 // `machine.piece` stores part of a checkpoint, and `machine.switch` makes it current.

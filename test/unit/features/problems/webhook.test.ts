@@ -8,9 +8,8 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { MemoryStorage } from '../../../../lib/base/storage/index.js'
 import { WebhookAnnouncer } from '../../../../lib/features/problems/webhook/announcer.js'
 import { noticeOf } from '../../../../lib/features/problems/webhook/episodes.js'
@@ -149,7 +148,7 @@ t.test('through elections and outages, each beginning is followed by exactly one
   const phases = fc.array(fc.record({ seconds: fc.nat(40), listed, isUp: fc.boolean(), isElected: fc.boolean() }), {
     maxLength: 12,
   })
-  const holds = fc.asyncProperty(phases, async (all) => {
+  const holds = fc.property(phases, async (all) => {
     const scene = new WebhookHarness()
     for (const { seconds, listed, isUp, isElected } of all) {
       if (isElected) scene.elect()
@@ -219,7 +218,7 @@ async function receiver(t: Test, listener: RequestListener): Promise<string> {
 }
 
 t.test('a message is signed, and a failure has a reason without the URL', async (t) => {
-  const [clock, hung] = [new ManualClock(), deferred()]
+  const [clock, hung] = [new ManualClock(), Promise.withResolvers<void>()]
   const host = await receiver(t, async (request, response) => {
     const { url, headers } = request
     const signature = `sha256=${createHmac('sha256', 's')

@@ -7,7 +7,6 @@
  */
 import { tracingChannel } from 'node:diagnostics_channel'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { ActivityStore } from '../../../../lib/features/queues/activity/activity-store.js'
 import type { Job, Queue } from '../../../../lib/features/queues/index.js'
 import { keyIn } from '../../../../lib/model/apps/lease.js'
@@ -27,7 +26,7 @@ function listen(queue: Queue) {
 /** Starts the job `j`, whose handler runs until `finish` is called. */
 async function running() {
   const all = await open()
-  const [begun, done] = [deferred<Job>(), deferred()]
+  const [begun, done] = [Promise.withResolvers<Job>(), Promise.withResolvers<void>()]
   all.ofA.work((job) => {
     begun.resolve(job)
     return done.promise

@@ -7,7 +7,6 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { pause } from '../../../../lib/base/pause.js'
 import { holderOf } from '../../../../lib/features/coordination/lease-provider.js'
 import { stackText } from '../../../../lib/features/queues/error-text.js'
@@ -21,7 +20,7 @@ const jobsOf = (ids: string, o: object = {}) => [...ids].map((id) => ({ id, data
 
 t.test('a cancelled job is aborted, commits nothing, and keeps its group until its handler has ended', async (t) => {
   const { cluster, a, queue, ofA, jobOf, keyOf } = await open()
-  const [signals, mayEnd] = [[] as AbortSignal[], deferred()]
+  const [signals, mayEnd] = [[] as AbortSignal[], Promise.withResolvers<void>()]
   const handle = ({ id, signal, commit }: Job) => {
     signals.push(signal)
     commit([], [{ key: id, value: 'done' }])
@@ -53,7 +52,7 @@ t.test('a cancelled job is aborted, commits nothing, and keeps its group until i
 
 t.test('a cancel frees a hung handler of a stopping worker, across an election', async (t) => {
   const { cluster, queue, ofA } = await open()
-  const worker = ofA.work(() => deferred().promise, { stopMs: 600_000 })
+  const worker = ofA.work(() => Promise.withResolvers<void>().promise, { stopMs: 600_000 })
   await cluster.settle(queue.addMany(jobsOf('a')))
   await cluster.run(300)
   const stopped = worker.stop()
@@ -263,7 +262,7 @@ t.test(
         } as never),
         ({ id }) => id,
       )
-    ofA.work(({ id }) => (id === 'a' ? deferred().promise : id))
+    ofA.work(({ id }) => (id === 'a' ? Promise.withResolvers<void>().promise : id))
     await cluster.settle(queue.addMany([...jobsOf('ab', { group: 'g' }), ...jobsOf('c')]))
     await cluster.run(300)
     await cluster.settle(Promise.all([queue.cancel('a'), queue.result('c')]))

@@ -4,7 +4,6 @@
  * promise settles.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { ResultFeeds } from '../../../../lib/features/queues/leader/result-feeds.js'
 import type { JobRecord } from '../../../../lib/model/apps/queue.js'
 import { noAttempts } from '../../../../lib/protocol/store/resources/queue/job.js'
@@ -21,7 +20,7 @@ for (const replace of [false, true]) {
 
   t.test(`a new job does not get a result that is already on its way; replace: ${replace}`, async (t) => {
     const { cluster, queue, add } = await start()
-    const [controller, sent, arrives] = [cluster.leader.queues, deferred(), deferred()]
+    const [controller, sent, arrives] = [cluster.leader.queues, Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const results = controller.results.bind(controller)
     controller.results = async function* (...request) {
       for await (const endings of results(...request)) {

@@ -5,7 +5,7 @@
  * run in order, one at a time. A `dead` job has failed for good, here after two failures or three lost leases.
  */
 import { deepStrictEqual, ok } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { packData, unpackData } from '../../../../lib/base/wire/app-data.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
@@ -241,10 +241,7 @@ async function compare(steps: readonly Step[]): Promise<Model> {
 }
 
 t.test('a queue behaves as the model, and a replica that restarts from snapshots keeps the same bytes', async (t) => {
-  const property = fc.asyncProperty(
-    fc.array(step, { minLength: 30, maxLength: 60 }),
-    async (steps) => void (await compare(steps)),
-  )
+  const property = fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), async (steps) => void (await compare(steps)))
   await t.resolves(fc.assert(property, { numRuns, seed: 1 }))
 })
 
@@ -284,7 +281,7 @@ t.test('no window has more starts than the rate limit, and a job waits at most 2
       ok(within(1_000) <= rateMax && (taken.length === take || within(1_020) >= rateMax))
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: Math.ceil(numRuns / 2) }))
+  await t.resolves(fc.assert(property, { numRuns: Math.ceil(numRuns / 2) }))
 })
 
 t.test('after a restore, nothing waits for the handler of a cancelled or replaced job', async (t) => {
@@ -380,7 +377,7 @@ t.test('an ordered list equals a sorted array', async (t) => {
       deepStrictEqual(list.slice(300, from), sorted.filter((item) => item >= from).slice(0, 300))
     },
   )
-  t.doesNotThrow(() => fc.assert(property, { numRuns: numRuns / 4 }))
+  await t.resolves(fc.assert(property, { numRuns: numRuns / 4 }))
 })
 
 t.test('any value is refused, or comes back unchanged', async (t) => {
@@ -393,5 +390,5 @@ t.test('any value is refused, or comes back unchanged', async (t) => {
       'message' in packed ? 'data' : format(value),
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 5 * numRuns }))
+  await t.resolves(fc.assert(property, { numRuns: 5 * numRuns }))
 })

@@ -6,7 +6,7 @@
  * `mounting(replicas, sources)` describes a service with those mounts.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { waitsFor } from '../../../../lib/control/orchestrator/waiting.js'
 import { savedBindings } from '../../../../lib/features/backup/leader/plan.js'
@@ -241,7 +241,7 @@ t.test('a plan respects space and paths, and every task runs once all its data i
       for (const task of old.tables.tasks())
         if (task.observed === 'running') assert(scene.cluster.running(task.service).some(({ slot }) => slot === task.slot))
   }
-  fc.assert(fc.property(fc.array(service, { minLength: 1, maxLength: 3 }), nodes, holds), { seed: 63, numRuns: 100 })
+  await fc.assert(fc.property(fc.array(service, { minLength: 1, maxLength: 3 }), nodes, holds), { seed: 63, numRuns: 100 })
   t.ok(placed > 100 && waiting > 20, `${placed} were placed, and ${waiting} waited`)
 })
 

@@ -2,7 +2,7 @@
  * Tests usage metrics on a manual clock. Each node gossips its CPU, memory and request figures. Each manager sums them, and keeps
  * an hour of history.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { read } from '../../../../lib/base/wire/index.js'
 import { usageHandlers } from '../../../../lib/features/usage/handlers.js'
@@ -189,7 +189,7 @@ t.test('the 95th percentile is right to within a fifth, and every report can be 
     const exact = all.toSorted((x, y) => x - y)[Math.ceil(0.95 * all.length) - 1] as number
     return Math.abs(Number(p95Of(traffic)) / exact - 1) < 0.2
   })
-  t.doesNotThrow(() => fc.assert(isClose, { seed: 42, numRuns: Number(process.env.SKEIN_RUNS ?? 100) }))
+  await t.resolves(fc.assert(isClose, { seed: 42, numRuns: Number(process.env.SKEIN_RUNS ?? 100) }))
   for (const row of [{ traffic: { ...noTraffic, latencies: [1e9, 1] } }, { cpus: { total: 1e300, tasks: 1 } }])
     t.throws(() => read(readUsageRow, row), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })

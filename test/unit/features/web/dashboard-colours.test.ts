@@ -1,5 +1,5 @@
 /** Tests how the dashboard reads the colours of log lines. In the samples, `~` stands for the start of a control sequence. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { styleChangesMax, styleChangesOf, styledRuns } from '../../../../lib/features/web/dashboard/log-colours.js'
 import { plainText } from '../../../../lib/model/tasks/log-text.js'
@@ -37,5 +37,5 @@ t.test('whatever a task prints, any part keeps its text, and gets only known cla
     const runs = styledRuns(part, start, styleChangesOf(line))
     return runs.map(([text]) => text).join('') === part && runs.every(([, classes]) => known.test(classes))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 2_000, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 2_000, seed: 1 }))
 })

@@ -1,5 +1,5 @@
 /** Tests how the dashboard words, filters and groups events. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { eventsAbout, filterEvents, groupEvents } from '../../../../lib/features/web/dashboard/event-groups.js'
 import { crashMessageOf, sentenceOf, toneOfEvent } from '../../../../lib/features/web/dashboard/event-text.js'
@@ -89,7 +89,7 @@ t.test('every event is in exactly one group', async (t) => {
     const ids = groupEvents(all.map(eventOf)).flatMap((group) => group.events.map(({ id }) => id))
     return ids.length === all.length && new Set(ids).size === all.length
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })
 
 t.test('events are filtered by words, kind, outcome and subject', async (t) => {

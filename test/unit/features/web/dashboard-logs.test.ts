@@ -2,7 +2,7 @@
  * Tests the dashboard's log viewer: paging, following, grouping stack traces, stripping control codes and parsing JSON lines.
  * Also tests how the dashboard shows a service spec.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { specRows } from '../../../../lib/features/web/dashboard/detail-rows.js'
 import { logRows } from '../../../../lib/features/web/dashboard/log-rows.js'
@@ -37,21 +37,16 @@ async function batchesOf(present: readonly LogLine[], query: string, followed = 
 
 t.test('pages in either direction hold each line once and in order, however many lines share a millisecond', async (t) => {
   const positions = fc.array(fc.tuple(fc.nat(12), fc.constantFrom('a', 'b')), { maxLength: 60, size: 'max' })
-  const property = fc.asyncProperty(
-    positions,
-    fc.integer({ min: 1, max: 9 }),
-    fc.boolean(),
-    async (positions, count, isForward) => {
-      const all = positions.map(([atMs, task], n) => lineOf(`${n}`, atMs, task))
-      const found: LogRow[] = []
-      for (let ms: number | undefined = isForward ? 0 : 99; ms !== undefined; ) {
-        const [batch] = await batchesOf(all, `lines=${count}&${isForward ? 'forward&since' : 'until'}=${ms}`)
-        found[isForward ? 'push' : 'unshift'](...(batch?.rows ?? []))
-        ms = batch?.page?.nextMs
-      }
-      return String(textsOf(found)) === String(textsOf(all.toSorted((a, b) => +a.at - +b.at || a.task.localeCompare(b.task))))
-    },
-  )
+  const property = fc.property(positions, fc.integer({ min: 1, max: 9 }), fc.boolean(), async (positions, count, isForward) => {
+    const all = positions.map(([atMs, task], n) => lineOf(`${n}`, atMs, task))
+    const found: LogRow[] = []
+    for (let ms: number | undefined = isForward ? 0 : 99; ms !== undefined;) {
+      const [batch] = await batchesOf(all, `lines=${count}&${isForward ? 'forward&since' : 'until'}=${ms}`)
+      found[isForward ? 'push' : 'unshift'](...(batch?.rows ?? []))
+      ms = batch?.page?.nextMs
+    }
+    return String(textsOf(found)) === String(textsOf(all.toSorted((a, b) => +a.at - +b.at || a.task.localeCompare(b.task))))
+  })
   await t.resolves(fc.assert(property, seeded))
 })
 
@@ -113,7 +108,7 @@ t.test('a search for the first or last line of an entry finds the entry that the
     const entries = entriesOf(texts.map((text) => rowOf(text))).map(textsOf)
     return entries.every((entry) => [entry[0], entry.at(-1)].every((grep) => found(grep) === String(entry)))
   })
-  t.doesNotThrow(() => fc.assert(property, seeded))
+  await t.resolves(fc.assert(property, seeded))
   t.equal(entriesOf(['Error: x', 'plain', 'Error: y', '    at f'].map((text) => rowOf(text))).length, 3)
 })
 
@@ -129,7 +124,7 @@ t.test('plain text has no control code, and is the same for one line as for many
     const plain = lines.map(plainText)
     return !/\p{Cc}/u.test(plain.join('')) && plainText(lines.join('\n')) === plain.join('\n')
   })
-  t.doesNotThrow(() => fc.assert(property, seeded))
+  await t.resolves(fc.assert(property, seeded))
 })
 
 t.test('a JSON line has a level, a message and exact fields, and anything else stays text', async (t) => {
@@ -143,7 +138,7 @@ t.test('a JSON line has a level, a message and exact fields, and anything else s
   })
   for (const text of ['{', '{}', '[1]', '{"a":1} more']) t.equal(jsonLine(text), undefined)
   const property = fc.property(fc.json(), (json) => Number(jsonLine(`{"a":${json},"b":1234567890123456}`)?.fields.length) >= 2)
-  t.doesNotThrow(() => fc.assert(property, seeded))
+  await t.resolves(fc.assert(property, seeded))
 })
 
 t.test('a spec shows unknown fields, and hides the values that a viewer may not see', async (t) => {

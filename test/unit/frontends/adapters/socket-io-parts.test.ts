@@ -2,9 +2,8 @@
  * Tests how the Socket.IO adapter sends messages over skein's pub/sub topics. A message is encoded, split into "parts" that fit a
  * topic's size limit, queued in an outbox, and reassembled by the receiver.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { decodeMessage, encodeMessage } from '../../../../lib/frontends/adapters/socket-io/codec.js'
 import { AdapterOutbox, unsentBytesMax } from '../../../../lib/frontends/adapters/socket-io/outbox.js'
@@ -23,7 +22,7 @@ const runs = { numRuns: 50, seed: 1 }
 const roundTrip = (value: object) => decodeMessage(encodeMessage(value, 1e7, 'a message'))
 
 t.test('a message arrives as JSON would, and binary values arrive as buffers', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.uint8Array(), (json, bytes) => {
       const back = roundTrip({ json, deep: [{ bytes }] }) as { json: unknown; deep: [{ bytes: Buffer }] }
       return JSON.stringify(back.json) === JSON.stringify(json) && back.deep[0].bytes.equals(bytes)
@@ -38,7 +37,7 @@ t.test('a message arrives as JSON would, and binary values arrive as buffers', a
 
 t.test('the decoder never throws on corrupt bytes, and isPart rejects other values', async (t) => {
   const full = encodeMessage({ a: Buffer.from('b') }, 1000, 'a message')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(full.length), fc.uint8Array(), (retained, rest) => {
       decodeMessage(Buffer.concat([full.subarray(0, retained), rest]))
     }),
@@ -55,7 +54,7 @@ t.test('a full part fits a topic', async (t) => {
 
 t.test('a lost part loses its own message, and no other', async (t) => {
   const sizes = fc.array(fc.constantFrom(0, 1, partBytes, partBytes + 1, 3 * partBytes), { minLength: 1, maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.nat(8), (lengths, lost) => {
       const messages = lengths.map((length, serial) => Buffer.alloc(length, serial))
       const parts = messages.flatMap((message, serial) => splitMessage('a', serial, message))
@@ -85,7 +84,7 @@ t.test('parts that never complete are bounded in size and in time', async (t) =>
 })
 
 t.test('the outbox keeps the order, holds a burst back, and refuses more than its limit', async (t) => {
-  const leader = deferred()
+  const leader = Promise.withResolvers<void>()
   const sent: MessagePart[] = []
   const broadcast = async (_topic: string, part: unknown): Promise<void> => {
     sent.push(part as MessagePart)

@@ -2,7 +2,7 @@
  * Tests that skein's Docker Engine API parses URLs, query parameters, filters and bodies as Docker does. Also tests its error
  * mapping, and the redaction of responses for the viewer role.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { boolean, bytes, integer, listOf, mapOf, string, struct, unsigned } from '../../../../lib/frontends/docker-api/decode.js'
@@ -59,7 +59,7 @@ t.test('the router takes any version, and decodes the reference', async (t) => {
 t.test('any URL is routed or refused, and so is each of its parameters', async (t) => {
   const url = textOf('/', '/v1.4', '/nodes', '/json', '%', '%2f', '?', 'v=', '&', '1', '.', '\n', 'é', 'filters=', '{"id":[]}')
   const seen = new Set<number>()
-  fc.assert(
+  await fc.assert(
     fc.property(url, (text) => {
       for (const path of [text, `/nodes/${text}`]) seen.add(statusOf(() => find('GET', path)))
       const query = new QueryParams(`v=${text}&version=${text}`)
@@ -85,7 +85,7 @@ t.test('query parameters are parsed as Docker parses them', async (t) => {
 })
 
 t.test('both shapes of filters give the same values', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.oneof(fc.string(), fc.constant('__proto__'))), (values) => {
       const shapes = [values, Object.fromEntries(values.map((value) => [value, true]))]
       const read = shapes.map((name) => new DockerFilters(JSON.stringify({ name }), ['name']).values('name').toSorted())
@@ -121,7 +121,7 @@ t.test('any JSON is read or refused with 400 or 501, as filters and as a body', 
     ),
   }))
   const seen = new Set<number>()
-  fc.assert(
+  await fc.assert(
     fc.property(value, fc.nat(40), (each, cut) => {
       const text = JSON.stringify(each)
       for (const input of [text, text.slice(0, cut)]) seen.add(statusOf(() => new DockerFilters(input, ['name'])))
@@ -159,7 +159,7 @@ t.test('a body is decoded as Go decodes JSON', async (t) => {
 t.test('a pattern matches as a regular expression does, without backtracking', async (t) => {
   let compared = 0
   const pattern = textOf('a', 'b', '.', '\\.', '[ab]', '[^a]', '\\d', '*', '+', '?', '^', '$', '|', '(', '[', '\\', 'a*', 'b+')
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, textOf('a', 'b', '.', '1'), (source, text) => {
       if (statusOf(() => compilePattern(source)) !== 200) return true
       compared++

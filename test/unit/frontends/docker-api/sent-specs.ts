@@ -1,5 +1,5 @@
 /** Generators for property tests (fast-check) of the Swarm service specs that Docker's clients send. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 const some = <T>(...items: T[]) => fc.shuffledSubarray(items)
 const one = (...values: unknown[]) => fc.constantFrom(...values)

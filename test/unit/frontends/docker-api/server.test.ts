@@ -12,7 +12,6 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { bodyBytesMax } from '../../../../lib/frontends/docker-api/http/body.js'
 import { serveRequests } from '../../../../lib/frontends/docker-api/http/exchange.js'
@@ -102,7 +101,7 @@ t.test('an invalid body gets Docker’s error response, which does not quote the
 })
 
 t.test('a stream applies backpressure, and ends when the client disconnects', async (t) => {
-  const [chunk, ended] = [Buffer.alloc(64 * 1024), deferred<void>()]
+  const [chunk, ended] = [Buffer.alloc(64 * 1024), Promise.withResolvers<void>()]
   let pulled = 0
   async function* endless() {
     try {

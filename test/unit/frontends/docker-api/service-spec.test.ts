@@ -6,7 +6,7 @@
  * values such as those of environment variables.
  */
 import { deepStrictEqual, ok } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { valueAt, withValue } from '../../../../lib/frontends/docker-api/service-spec/field.js'
 import { dockerFields } from '../../../../lib/frontends/docker-api/service-spec/fields.js'
@@ -43,7 +43,7 @@ t.test('what was sent comes back, also after any other spec', async (t) => {
     deepStrictEqual(translated(store(sent)), expected)
     deepStrictEqual(translated(store(sent, store({ ...first, Mode: expected.Mode }))), expected)
   })
-  t.doesNotThrow(() => fc.assert(property, runs))
+  await t.resolves(fc.assert(property, runs))
 })
 
 t.test('sending the same spec again, or the returned one, changes nothing', async (t) => {
@@ -52,7 +52,7 @@ t.test('sending the same spec again, or the returned one, changes nothing', asyn
     const pinned = withValue(spec, 'task.image', `${spec.task.image?.split('@')[0]}@sha256:${'a'.repeat(64)}`)
     for (const was of [spec, pinned]) for (const again of [sent, translated(was)]) deepStrictEqual(store(again, was), was)
   })
-  t.doesNotThrow(() => fc.assert(property, runs))
+  await t.resolves(fc.assert(property, runs))
 })
 
 t.test('without its note, a spec is shown with the same meaning, and can be sent back', async (t) => {
@@ -62,7 +62,7 @@ t.test('without its note, a spec is shown with the same meaning, and can be sent
     // `haveSameVersion` is true if the two specs differ in nothing that would need a new spec version.
     ok(haveSameVersion(resolved(store(translated(spec))), resolved(spec)))
   })
-  t.doesNotThrow(() => fc.assert(property, runs))
+  await t.resolves(fc.assert(property, runs))
 })
 
 t.test('later changes made through skein take precedence over the note', async (t) => {
@@ -73,7 +73,7 @@ t.test('later changes made through skein take precedence over the note', async (
     deepStrictEqual(withoutNote(store(translated(withoutNote(changed)), copy)), withoutNote(copy))
     deepStrictEqual(translated(changed).Mode, translated(withoutNote(changed)).Mode)
   })
-  t.doesNotThrow(() => fc.assert(property, runs))
+  await t.resolves(fc.assert(property, runs))
 })
 
 t.test('a viewer sees the sent spec without values', async (t) => {
@@ -266,7 +266,7 @@ t.test('any value in any field is stored or refused, and any note is shown', asy
       if (!/^(?:DockerError|SkeinError)$/.test((error as Error).name)) throw error
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { ...runs, numRuns: 3 * runs.numRuns }))
+  await t.resolves(fc.assert(property, { ...runs, numRuns: 3 * runs.numRuns }))
 })
 
 t.test('a Docker task id maps back to the task, and its first twelve characters are unique within the service', async (t) => {

@@ -5,7 +5,7 @@
  * the notes and commands printed to stderr (`output`). `wideStack` is a sample project whose secret values contain "hush".
  */
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { parseAllDocuments } from 'yaml'
 import { printManifests } from '../../../../lib/frontends/kubernetes/index.js'
@@ -208,5 +208,5 @@ t.test('texts survive YAML, the expansion of variables, and the rules for names'
     const expanded = escapeDollars(input).replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'expanded'))
     return JSON.stringify(read) === JSON.stringify([object]) && expanded === input && isDnsLabel(uniqueName(input.repeat(9)))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 200, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 200, seed: 1 }))
 })

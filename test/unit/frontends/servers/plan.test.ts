@@ -6,7 +6,7 @@
  * `freshServer(n)` describes host hN without skein, `afterInstall(work)` a host after its work, and `planInputOf` builds the
  * planner's input.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { ServerPlanInput } from '../../../../lib/frontends/servers/draft.js'
 import { missingRules } from '../../../../lib/frontends/servers/firewall.js'
@@ -213,7 +213,7 @@ t.test('settings arrive as they were given on every server, and a second plan is
       flagValue(unit?.expanded.flags ?? [], 'acme-dns-command') === command && unit?.expanded.env.TOKEN === secret
     return all.every(isRight) && plan(all, { settings }).servers.length + plan(all).servers.length === 0
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 62, numRuns: 40 }))
+  await t.resolves(fc.assert(property, { seed: 62, numRuns: 40 }))
 })
 
 t.test('settings that a peer would refuse are refused first, without repeating a secret', async (t) => {

@@ -1,5 +1,5 @@
 /** Tests how the server installer parses ssh targets and ssh's errors, and reads and writes systemd units and environment files. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { parseTarget, sshArguments, sshFailure } from '../../../../lib/frontends/servers/ssh.js'
 import {
@@ -35,7 +35,7 @@ t.test('ssh targets are parsed, and those that could inject options or commands 
       return (error as { code?: string }).code === 'ERR_SKEIN_INVALID_OPTION'
     }
   }
-  t.doesNotThrow(() => fc.assert(fc.property(awkward, isPlain), seeded))
+  await t.resolves(fc.assert(fc.property(awkward, isPlain), seeded))
 })
 
 t.test('the error output of ssh is classified by reason', async (t) => {
@@ -115,9 +115,9 @@ t.test('any flag and any variable is read as it was written, and no text makes a
     readEnv(lines.join('\nA='))
     expandUnitArgs(readUnit(`ExecStart=skein up ${lines.join('\nEnvironment=')}`)?.flags ?? [], 'h', {})
   })
-  t.doesNotThrow(() => fc.assert(flagsReturn, seeded))
-  t.doesNotThrow(() => fc.assert(variablesReturn, seeded))
-  t.doesNotThrow(() => fc.assert(noThrow, seeded))
+  await t.resolves(fc.assert(flagsReturn, seeded))
+  await t.resolves(fc.assert(variablesReturn, seeded))
+  await t.resolves(fc.assert(noThrow, seeded))
 })
 
 t.test('exactly the unit of the peer is exempt from needrestart', async (t) => {

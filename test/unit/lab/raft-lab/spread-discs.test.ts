@@ -1,5 +1,5 @@
 /** Tests that the messages on the Raft lab's ring never hide each other. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Circle, spreadDiscs } from '../../../../lib/lab/raft-lab/spread-discs.js'
 
@@ -18,5 +18,5 @@ t.test('no disc overlaps another, or a server', async (t) => {
     const all = [server, ...spreadDiscs(discs, [server])]
     return all.length === discs.length + 1 && all.every((a, at) => all.slice(at + 1).every((b) => areApart(a, b)))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 30, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: 30, seed: 1 }))
 })

@@ -2,7 +2,7 @@
  * Tests `readDockerfile`, which finds a Dockerfile's base images, its registries, its `# syntax` frontend, and any syntax that
  * needs BuildKit.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { readDockerfile, withoutFrontend } from '../../../../lib/model/data/dockerfile.js'
 
@@ -74,5 +74,5 @@ t.test('any text can be parsed, and withoutFrontend removes only the syntax dire
     const [before, after] = [readDockerfile(text), readDockerfile(withoutFrontend(text))]
     return after.frontend === undefined && after.buildKitSyntax === before.buildKitSyntax
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 3_000 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 3_000 }))
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   driverProblemOf,
@@ -38,7 +38,7 @@ t.test('the texts of 0.6.0 translate in both directions, also in the status of a
 t.test('no text is changed by a round trip', async () => {
   const piece = fc.oneof(fc.constantFrom('\n', '; ', ...Object.keys(texts)), fc.string())
   const text = fc.array(piece, { maxLength: 3 }).map((pieces) => pieces.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(text, (each) => legacyHostText(hostReasonOf(each)) === each),
     { seed: 1, numRuns: 2_000 },
   )

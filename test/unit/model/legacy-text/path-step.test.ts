@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type LegacyPathStepReason, legacyPathStepText, withoutPublisher } from '../../../../lib/model/legacy-text/path-step.js'
 
@@ -15,5 +15,5 @@ t.test('each reason has its text', async (t) => {
 t.test('every name is hidden from other namespaces', async () => {
   const holds = (service: string): boolean =>
     withoutPublisher(legacyPathStepText({ code: 'published-port', port: 80, service })) === 'port 80 is published by a service'
-  fc.assert(fc.property(fc.stringMatching(/^[\w-]{1,63}$/), holds), { seed: 1 })
+  await fc.assert(fc.property(fc.stringMatching(/^[\w-]{1,63}$/), holds), { seed: 1 })
 })

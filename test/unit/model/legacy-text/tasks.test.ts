@@ -1,5 +1,5 @@
 /** The strings and predicates in this file are those of release 0.6.0. Do not update them. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { registryErrorMessage } from '../../../../lib/model/data/image.js'
 import { legacyNodeText, parseNodeText } from '../../../../lib/model/legacy-text/nodes.js'
@@ -68,7 +68,7 @@ t.test('any text leads to the decisions of 0.6.0', async (t) => {
         /^(?:the peer restarted$|the peer stopped|its Docker engine stopped or restarted)/.test(message)
     )
   }
-  t.doesNotThrow(() => fc.assert(fc.property(messages, agrees), { seed: 7, numRuns: 10_000 }))
+  await t.resolves(fc.assert(fc.property(messages, agrees), { seed: 7, numRuns: 10_000 }))
 })
 
 t.test('lasting rejections by the built-in drivers are recognised', async (t) => {

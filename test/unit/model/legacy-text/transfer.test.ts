@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { legacyDiskFull, legacyTransferText, transferReasonOf } from '../../../../lib/model/legacy-text/transfer.js'
 import { isPlannedWait, type TransferReason } from '../../../../lib/model/reasons/transfer.js'
@@ -52,7 +52,7 @@ t.test('no text is changed by a round trip, and no quoted text changes the code'
       quoting.every((reason) => read(legacyTransferText(reason))?.code === reason.code)
     )
   }
-  fc.assert(fc.property(fc.array(piece, { minLength: 1, maxLength: 4 }), survives), { seed: 1, numRuns: 2_000 })
+  await fc.assert(fc.property(fc.array(piece, { minLength: 1, maxLength: 4 }), survives), { seed: 1, numRuns: 2_000 })
 })
 
 t.test('the mover reports a full disk in the frozen words', async (t) => {

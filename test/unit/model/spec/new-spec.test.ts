@@ -3,7 +3,7 @@
  * that are too short for their attempts, and keeps the previous order of lists whose order has no meaning.
  */
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { inOrderOf, newServiceSpec } from '../../../../lib/model/spec/new-spec.js'
@@ -79,7 +79,7 @@ t.test('another order or notation of the same lists is the same spec', async (t)
 
 t.test('lists whose order matters keep the new order', async () => {
   const values = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(values, values, (before, after) => {
       const spec = (list: string[]): ServiceSpec => ({
         name: 'web',

@@ -3,7 +3,7 @@
  * defaults filled in (`resolved`).
  */
 import { posix } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { checkName, replicasMax, resolveServiceSpec } from '../../../../lib/model/index.js'
@@ -171,7 +171,7 @@ t.test('a config target cannot escape the config directory or collide with anoth
   const part = fc.constantFrom('a', 'b', '.', '..', '.a', '...', '', 'a b', '-', 'é')
   const target = fc.array(part, { maxLength: 4 }).map((parts) => parts.join('/'))
   let accepted = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(target, { minLength: 1, maxLength: 3 }), (targets) => {
       const configs = targets.map((each) => ({ config: 'c', target: each }))
       const found = targetsOf({ ...minimal, task: { ...minimal.task, configs } })
@@ -197,7 +197,7 @@ function targetsOf(spec: unknown): readonly string[] | undefined {
 }
 
 t.test('arbitrary input throws only validation errors', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.object({ maxDepth: 3 }), fc.constantFrom('task', 'mode', 'labels', 'placement', 'restart'), (value, key) => {
       for (const candidate of [value, { ...minimal, [key]: value }]) {
         try {

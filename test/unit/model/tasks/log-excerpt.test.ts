@@ -1,5 +1,5 @@
 /** Tests which lines of a crashed task's log an event, an alert or an error shows. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { excerptOf } from '../../../../lib/model/tasks/log-excerpt.js'
 
@@ -54,5 +54,5 @@ t.test('an error that the program has outlived is not shown as the cause of its 
 t.test('an excerpt stays within its limit, and leaves out nothing from a short log', async (t) => {
   const texts = fc.array(fc.constantFrom(...Object.values(crashes).flat()), { maxLength: 40, size: 'max' })
   const holds = (all: string[]) => (all.length > 10 ? excerpt(all).length === 10 : excerpt(all).join() === all.join())
-  t.doesNotThrow(() => fc.assert(fc.property(texts, holds), { seed: 1 }))
+  await t.resolves(fc.assert(fc.property(texts, holds), { seed: 1 }))
 })

@@ -3,7 +3,7 @@
  * From level 7, a status has a structured `reason`. Below that, only its `message` text is stored and interpreted. `openHarness`
  * opens a real store, and the operation `found` bootstraps the cluster.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { withReasons } from '../../../../lib/control/client/with-reasons.js'
 import { detailedTaskCodes, plainTaskCodes } from '../../../../lib/model/reasons/task.js'
@@ -88,5 +88,5 @@ t.test('a report stores at most 300 characters of message, and under 700 in tota
     const status = reportedStatus({ state: 'running', message: 'y'.repeat(4_000), reason })
     return status.message.length <= 300 && JSON.stringify(status).length < 700
   }
-  t.doesNotThrow(() => fc.assert(fc.property(reasons, isSmall), { seed: 7, numRuns: 2_000 }))
+  await t.resolves(fc.assert(fc.property(reasons, isSmall), { seed: 7, numRuns: 2_000 }))
 })

@@ -1,5 +1,5 @@
 /** Tests the order of task states, which only ever advance, and task ids, which have the form `SERVICE_ID.SLOT.GENERATION`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { canAdvance, isTerminal, parseTaskId, taskId, taskStateRank, taskStates } from '../../../../lib/model/index.js'
 
@@ -24,7 +24,7 @@ t.test('a task never leaves a terminal state', async (t) => {
 })
 
 t.test('a task id parses into its parts, and malformed ids do not parse', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.stringMatching(/^[0-9a-z]{12}$/),
       fc.integer({ min: 1, max: 999_999_999 }),

@@ -2,7 +2,7 @@
  * Tests namespace isolation. A setting that could reach the host or other namespaces belongs to a permission "group", such as
  * `host-paths`, which the namespace must be allowed. Host names and ports are granted to a namespace too.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { TaskTemplate } from '../../../../lib/model/spec/service.js'
@@ -100,7 +100,7 @@ t.test('a port range is accepted only in its canonical form', async (t) => {
     const range = readPortRange(text)
     return range === undefined || (range[0] >= 1 && range[0] <= range[1] && [String(range[0]), range.join('-')].includes(text))
   }
-  fc.assert(fc.property(texts, isRight), { seed: 1, numRuns: 500 })
+  await fc.assert(fc.property(texts, isRight), { seed: 1, numRuns: 500 })
   t.strictSame(['80', '80-90', '0', '90-80', '65536'].map(readPortRange), [[80, 80], [80, 90], undefined, undefined, undefined])
 })
 

@@ -3,24 +3,29 @@
  * until the lookup has finished. `recordContact` notes that a packet came from an address, which `find` then prefers.
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { HostAddresses } from '../../../../lib/overlay/datagram/host-addresses.js'
 
 function setUp() {
   const requests: string[] = []
-  const responses = new Map<string, Deferred<readonly string[]>>()
+  const responses = new Map<string, PromiseWithResolvers<readonly string[]>>()
   const time = { nowMs: 0 }
   const hosts = new HostAddresses(
     (host) => {
       requests.push(host)
-      const response = deferred<readonly string[]>()
+      const response = Promise.withResolvers<readonly string[]>()
       responses.set(host, response)
       return response.promise
     },
     () => time.nowMs,
   )
   const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-  return { requests, hosts, time, tick, response: (host: string) => responses.get(host) as Deferred<readonly string[]> }
+  return {
+    requests,
+    hosts,
+    time,
+    tick,
+    response: (host: string) => responses.get(host) as PromiseWithResolvers<readonly string[]>,
+  }
 }
 
 t.test('a name lookup never blocks, runs once and is cached', async (t) => {

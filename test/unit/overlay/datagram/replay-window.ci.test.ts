@@ -2,12 +2,12 @@
  * Tests the sliding window that detects replayed datagrams by their packet counter. A counter is "fresh" if it has not been
  * accepted before, and is not older than the window.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ReplayWindow, windowPackets } from '../../../../lib/overlay/datagram/replay-window.js'
 
 t.test('no counter is fresh twice, and every new one within the window is fresh, whatever the order', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(fc.integer({ min: 0, max: 600 }), fc.integer({ min: 0, max: 5_000 })), { maxLength: 400 }),
       (counters) => {

@@ -3,7 +3,7 @@
  * message loss, every node must show exactly the rows that the live nodes wrote. `GossipNet` runs the real protocol on a
  * simulated network, in virtual time. A node starts each time with a new "epoch" and no rows.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { GossipNet } from './gossip-net.js'
 
@@ -149,7 +149,7 @@ const tombstoneForgottenBeforeItWasHeard: Step[] = [
 t.test(
   'after any joins, crashes, restarts, writes, deletions, partitions and losses everybody shows what the owners wrote',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(stepArbitrary, { minLength: 5, maxLength: 60 }), fc.nat(), (steps, seed) => {
         const fault = play(steps, seed)
         if (fault !== undefined) throw new Error(fault)

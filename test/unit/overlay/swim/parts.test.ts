@@ -3,7 +3,7 @@
  * response (`silent`), a closed port (`refused`), or an open port with an unresponsive process (`accepting`). A rumour is a
  * membership update that is queued for gossip.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../../lib/base/ids.js'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -91,7 +91,7 @@ t.test('merging accusations is independent of order and idempotent', async (t) =
     { noNullPrototype: true },
   )
   const testimony = fc.array(accusation, { maxLength: 5 }).map((all) => mergeAccusations([], all))
-  fc.assert(
+  await fc.assert(
     fc.property(testimony, testimony, testimony, (a, b, c) => {
       t.strictSame(mergeAccusations(a, b), mergeAccusations(b, a))
       t.strictSame(mergeAccusations(mergeAccusations(a, b), c), mergeAccusations(a, mergeAccusations(b, c)))
@@ -189,7 +189,7 @@ t.test('after any sequence of cancellations, the remaining timers fire in order'
     { weight: 3, arbitrary: fc.record({ type: fc.constant('cancel' as const), which: fc.nat() }) },
     { weight: 1, arbitrary: fc.record({ type: fc.constant('take' as const), nowMs: fc.integer({ min: 0, max: 500 }) }) },
   )
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.array(step, { minLength: 200, maxLength: 600 }), (steps) => {
         const timers = new Timers()
@@ -230,7 +230,7 @@ t.test('a table built on a roster has the same records, counts and digest as a t
     state: fc.constantFrom('alive' as const, 'suspect' as const, 'dead' as const, 'left' as const),
     isRemoval: fc.integer({ min: 0, max: 9 }).map((die) => die === 0),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 20 }), fc.array(change, { maxLength: 60 }), (size, changes) => {
       const known = Array.from({ length: size }, (_, at) => record(at + 1))
       const [onRoster, filled, model] = [new MemberTable(new Roster(known)), new MemberTable(), new Map<NodeId, MemberRecord>()]

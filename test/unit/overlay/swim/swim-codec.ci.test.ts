@@ -2,7 +2,7 @@
  * Tests the binary encoding of SWIM membership packets: round trips of generated packets, their sizes, and the refusal of
  * malformed input.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import type { NodeId } from '../../../../lib/base/ids.js'
@@ -76,7 +76,7 @@ const packet: fc.Arbitrary<SwimPacket> = shape({
 })
 
 t.test('every packet survives a round trip, and has the size that packetBytes predicts', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(packet, (each) => {
       const bytes = encodePacket(each)
       t.equal(bytes.length, packetBytes(each))
@@ -96,8 +96,8 @@ t.test('decoding random or corrupted bytes throws only ERR_SKEIN_BAD_MESSAGE', a
       rejections.count++
     }
   }
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 1300 }), attempt), { numRuns: 2000 })
-  fc.assert(
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 1300 }), attempt), { numRuns: 2000 })
+  await fc.assert(
     fc.property(packet, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 6 }), fc.nat(), (each, changes, cutAt) => {
       const bytes = encodePacket(each).slice()
       for (const [at, value] of changes) bytes[at % bytes.length] = value

@@ -18,7 +18,7 @@ function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBy
   const waits: number[] = []
   const probe = congestionWindow.begins(0)
   if (probe !== undefined) responses.push({ mark: probe, atMs: lineFreeMs + 2 * latencyMs })
-  for (let left = frames; left > 0; ) {
+  for (let left = frames; left > 0;) {
     if (congestionWindow.hasCapacity) {
       const mark = congestionWindow.sent(frameBytes, nowMs)
       lineFreeMs = Math.max(lineFreeMs, nowMs) + (1000 * frameBytes) / bytesPerSecond

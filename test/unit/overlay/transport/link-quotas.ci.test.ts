@@ -3,7 +3,6 @@
  * connection until it ends, and `rejection` returns an error if another would exceed a quota.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { LinkQuotas } from '../../../../lib/overlay/transport/link-quotas.js'
 import type { Identity, LinkRole } from '../../../../lib/protocol/security/index.js'
 
@@ -12,7 +11,7 @@ const identity = (role: LinkRole, key: string, node = ''): Identity => ({ node, 
 t.test('all apps together may use only half of the link limit, however many certificates they have', async (t) => {
   const quotas = new LinkQuotas(16)
   const ends = Array.from({ length: 8 }, (_, at) => {
-    const { promise, resolve } = deferred()
+    const { promise, resolve } = Promise.withResolvers<void>()
     t.equal(quotas.rejection(identity('app', `key ${at}`)), undefined)
     quotas.take({ identity: identity('app', `key ${at}`), ended: promise })
     return resolve
@@ -27,7 +26,7 @@ t.test('all apps together may use only half of the link limit, however many cert
 t.test('a node’s quota is counted by its id, so a new key does not reset it', async (t) => {
   // With a limit of 16 links in all, one node may have two.
   const quotas = new LinkQuotas(16)
-  const ended = deferred().promise
+  const ended = Promise.withResolvers<void>().promise
   for (const key of ['first', 'second']) quotas.take({ identity: identity('worker', key, 'w1'), ended })
   t.match(quotas.rejection(identity('worker', 'third', 'w1')), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'links of one node' } })
   t.equal(quotas.rejection(identity('worker', 'first', 'w2')), undefined)

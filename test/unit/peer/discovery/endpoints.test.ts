@@ -2,7 +2,7 @@
  * Tests `PeerEndpoints.watch`, which reports changes to endpoints (the addresses of running tasks) from the rows that nodes
  * gossip. It must stay consistent with `list`, and rescan all rows only when necessary.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { PeerEndpoints } from '../../../../lib/peer/discovery/endpoints.js'
 import type { EndpointRowRef } from '../../../../lib/peer/discovery/network-gossip.js'
@@ -59,7 +59,7 @@ t.test('a watch’s changes add up to the list, and a single changed task causes
     isRead: fc.boolean(),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), async (steps) => {
       const rows = new Rows()
       rows.set('a', taskOf(9), 'ready')
       const endpoints = new PeerEndpoints(rows)

@@ -4,7 +4,7 @@
  * the tasks that the slot has had.
  */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { encode } from '../../../../lib/base/wire/index.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
@@ -20,7 +20,7 @@ t.test('encoding tasks as runs preserves exactly their ids', async () => {
   const property = fc.property(fc.uniqueArray(task, { selector: idOf, maxLength: 60, size: 'max' }), (tasks) => {
     assert.deepEqual([...taskIdsOf({ service, runs: runsOf(tasks) })].sort(), tasks.map(idOf).sort())
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 t.test('evenly spaced slots form one run, and even the worst case fits in a row', async (t) => {

@@ -2,7 +2,7 @@
  * Tests the encoding and validation of the messages with which the initial managers bootstrap (found) a cluster. They use Paxos
  * to agree on the initial cluster state (the beginning), and each persists its acceptor state (its memory).
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { decode, encode } from '../../../../lib/base/wire/index.js'
@@ -77,7 +77,7 @@ t.test('corrupted founding messages either parse or fail as bad messages', async
   let rejected = 0
   for (const [full, read] of readers) {
     t.doesNotThrow(() => read(full))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(full.length - 1), fc.nat(255), fc.nat(full.length), (at, byte, length) => {
         const corrupted = Uint8Array.from(full)
         corrupted[at] = byte

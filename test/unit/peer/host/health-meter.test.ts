@@ -3,7 +3,6 @@
  * when its certificate expires.
  */
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import { HealthMeter } from '../../../../lib/peer/host/health-meter.js'
 import { freeDiskBytes } from '../../../../lib/peer/host/system-info.js'
 
@@ -30,11 +29,11 @@ t.test('the meter reports recent log sync times only while there is a log', asyn
 })
 
 t.test('a hung disk is queried once and blocks nothing', async (t) => {
-  const readings: Deferred<number | undefined>[] = []
+  const readings: PromiseWithResolvers<number | undefined>[] = []
   const health = new HealthMeter({
     writeAgeMs: () => 0,
     diskFreeBytes: () => {
-      const reading = deferred<number | undefined>()
+      const reading = Promise.withResolvers<number | undefined>()
       readings.push(reading)
       return reading.promise
     },

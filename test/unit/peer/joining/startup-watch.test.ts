@@ -3,7 +3,6 @@
  * `missed` simulates a failed connection attempt, and `over` resolves with the error that must stop the peer.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import type { LinkEvent, LinkPool } from '../../../../lib/overlay/transport/index.js'
@@ -38,7 +37,7 @@ const removed = (node: string) => new SkeinError('ERR_SKEIN_REMOVED', `node ${no
 
 t.test('a wait periodically logs its goal and its obstacle until it ends', async (t) => {
   const { subject, clock, messages, missed } = setUp()
-  const done = deferred()
+  const done = Promise.withResolvers<void>()
   const waited = subject.waitFor('a leader is known', done.promise)
   clock.advance(4_000)
   t.same(messages, [], 'nothing is logged during a normal election')
@@ -53,7 +52,7 @@ t.test('a wait periodically logs its goal and its obstacle until it ends', async
 
 t.test('the wait fails when a manager reports that this node was removed, but not for another node', async (t) => {
   const { subject, missed } = setUp()
-  const waited = subject.waitFor('a leader is known', deferred().promise)
+  const waited = subject.waitFor('a leader is known', Promise.withResolvers<void>().promise)
   missed(removed('m2'))
   missed(removed('me'))
   await t.rejects(waited, { code: 'ERR_SKEIN_REMOVED', detail: { node: 'me' } })
@@ -62,7 +61,7 @@ t.test('the wait fails when a manager reports that this node was removed, but no
 
 t.test('the wait fails when a manager reports a duplicate of this node', async (t) => {
   const { subject, missed } = setUp()
-  const waited = subject.waitFor('a leader is known', deferred().promise)
+  const waited = subject.waitFor('a leader is known', Promise.withResolvers<void>().promise)
   missed(new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as node me', { kind: 'node', name: 'me' }))
   await t.rejects(waited, { code: 'ERR_SKEIN_ALREADY_EXISTS' })
 })
@@ -90,7 +89,7 @@ t.test(
 t.test('the wait fails only when a majority of managers rejects the certificate’s root', async (t) => {
   const { subject, missed, linked } = setUp()
   let isOver = false
-  const waited = subject.waitFor('a session with the leader', deferred().promise).finally(() => {
+  const waited = subject.waitFor('a session with the leader', Promise.withResolvers<void>().promise).finally(() => {
     isOver = true
   })
   const unknown = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no root', { reason: 'unknown-root' })
@@ -106,7 +105,7 @@ t.test('the wait fails only when a majority of managers rejects the certificate�
 t.test('unauthenticated rejections of its root do not stop a running peer', async (t) => {
   const { subject, clock, missed, state, stop } = setUp()
   state.runningSinceMs = clock.now()
-  const promoted = subject.waitFor('a leader is known', deferred().promise)
+  const promoted = subject.waitFor('a leader is known', Promise.withResolvers<void>().promise)
   let isOver = false
   void subject.over.then(() => {
     isOver = true
@@ -121,20 +120,24 @@ t.test('unauthenticated rejections of its root do not stop a running peer', asyn
 
 t.test('a stopped wait rejects with the peer’s failure, if there was one', async (t) => {
   const quiet = setUp()
-  const waited = quiet.subject.waitFor('a leader is known', deferred().promise)
+  const waited = quiet.subject.waitFor('a leader is known', Promise.withResolvers<void>().promise)
   quiet.stop.abort()
   await t.rejects(waited, { code: 'ERR_SKEIN_STOPPED' })
   const failing = setUp()
-  const failed = failing.subject.waitFor('a leader is known', deferred().promise)
+  const failed = failing.subject.waitFor('a leader is known', Promise.withResolvers<void>().promise)
   failing.subject.fail(removed('me'))
   failing.stop.abort()
   await t.rejects(failed, { code: 'ERR_SKEIN_REMOVED' })
-  await t.rejects(failing.subject.waitFor('more', deferred().promise), { code: 'ERR_SKEIN_REMOVED' }, 'and every later one')
+  await t.rejects(
+    failing.subject.waitFor('more', Promise.withResolvers<void>().promise),
+    { code: 'ERR_SKEIN_REMOVED' },
+    'and every later one',
+  )
 })
 
 t.test('the remedy for an unknown key is logged only if the key stays unknown', async (t) => {
   const { subject, clock, messages, missed } = setUp()
-  const done = deferred()
+  const done = Promise.withResolvers<void>()
   const waited = subject.waitFor('a leader is known', done.promise)
   const rejected = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'join again with an empty directory', { reason: 'retired-root' })
   for (let second = 0; second < 36; second++) {

@@ -4,7 +4,6 @@
  * makes it the leader, and `clock.aheadMs` shifts its wall clock.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { Manager } from '../../../../lib/control/manager/index.js'
@@ -52,7 +51,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
   )
   const state = { leading: false, dials: 0, adopted: 0, issued: 0 }
   const dialled = new Set<string>()
-  let changed = deferred()
+  let changed = Promise.withResolvers<void>()
   const manager = {
     get leading() {
       return state.leading
@@ -70,7 +69,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
       },
     }),
     waitForChange: async (_ms: number, signal?: AbortSignal) => {
-      const over = deferred()
+      const over = Promise.withResolvers<void>()
       signal?.addEventListener('abort', () => over.resolve(), { once: true })
       await Promise.race([changed.promise, over.promise])
     },
@@ -87,7 +86,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
     dial: async (address: string, { deadlineMs, signal }: { deadlineMs: number; signal: AbortSignal }) => {
       state.dials++
       dialled.add(address)
-      const over = deferred()
+      const over = Promise.withResolvers<void>()
       const cancel = clock.after(deadlineMs, () => over.resolve())
       signal.addEventListener('abort', () => over.resolve(), { once: true })
       await over.promise
@@ -148,7 +147,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
   const lead = (): void => {
     state.leading = true
     changed.resolve()
-    changed = deferred()
+    changed = Promise.withResolvers<void>()
   }
   return { clock, own, certificate, state, dialled, isTaken: isAcceptedAt, until, pass, lead }
 }

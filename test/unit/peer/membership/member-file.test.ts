@@ -5,7 +5,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { type Deferred, deferred } from '../../../../lib/base/async/deferred.js'
 import type { NodeId } from '../../../../lib/base/ids.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { decode } from '../../../../lib/base/wire/index.js'
@@ -35,7 +34,7 @@ function setUp(number = 3) {
     return { members: Array.from({ length: number }, (_none, at) => member(at)) }
   }
   /** Each write's epoch, and a handle to finish the write. */
-  const writes: { readonly epoch: number | undefined; readonly end: Deferred<void> }[] = []
+  const writes: { readonly epoch: number | undefined; readonly end: PromiseWithResolvers<void> }[] = []
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (_about: object, message: string) => warnings.push(message) }
   const file = new MemberFile('members', {
@@ -43,7 +42,7 @@ function setUp(number = 3) {
     logger,
     snapshot,
     write: async (_file, bytes) => {
-      const end = deferred()
+      const end = Promise.withResolvers<void>()
       writes.push({ epoch: readSnapshot(decode(bytes, 64 * 1024 * 1024)).members[0]?.epoch, end })
       await end.promise
     },

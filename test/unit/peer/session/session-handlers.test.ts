@@ -3,7 +3,6 @@
  * (`session.beat`), task reports and assignments. A follower forwards these calls to the leader, and batches the heartbeats.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../../lib/base/errors.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { levelFor } from '../../../../lib/model/capabilities.js'
@@ -31,7 +30,7 @@ function managers() {
   const descriptions: NodeDescription[] = []
   const agesMs: (number | undefined)[] = []
   const clock = new ManualClock()
-  const ended = deferred<unknown>()
+  const ended = Promise.withResolvers<unknown>()
   const deps = {
     leader: 'ma' as string | undefined,
     // Overrides which node a manager considers the leader.

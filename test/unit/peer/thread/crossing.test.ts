@@ -4,9 +4,8 @@
  */
 import { deepStrictEqual } from 'node:assert'
 import { MessageChannel } from 'node:worker_threads'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
@@ -34,7 +33,7 @@ t.test('values keep their types across the port', async (t) => {
     bytes.map((each) => Buffer.from(each)),
   ]
   const anything = fc.anything({ values, key: fc.constantFrom('a', 'b', '__proto__', 'toString'), withMap: true, withSet: true })
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(anything, (value) => deepStrictEqual(roundTrip(value), value)),
       { seed: 1, numRuns: 300 },
@@ -53,7 +52,7 @@ t.test('an error keeps its class, code, detail, cause and stack', async (t) => {
 })
 
 t.test('the queue of notices for a blocked app is bounded, and keeps the newest event', async (t) => {
-  const [woken, got] = [deferred(), [] as ThreadNotice[]]
+  const [woken, got] = [Promise.withResolvers<void>(), [] as ThreadNotice[]]
   const outbox = new ThreadOutbox((notices) => woken.promise.then(() => void got.push(...notices)))
   for (let value = 1; value <= 30_000; value++) {
     outbox.push({ type: 'event', event: 'member', value })
@@ -67,7 +66,7 @@ t.test('the queue of notices for a blocked app is bounded, and keeps the newest 
 
 t.test('an app is reported as hanging when a ping gets no response for hangMs, and as running once it responds', async (t) => {
   const states: string[] = []
-  let [tick, response, ticks] = [(): void => undefined, deferred(), 0]
+  let [tick, response, ticks] = [(): void => undefined, Promise.withResolvers<void>(), 0]
   const clock = { ...systemClock, every: (_: number, action: () => void) => (tick = action) }
   watchHangs({
     clock,
@@ -83,7 +82,7 @@ t.test('an app is reported as hanging when a ping gets no response for hangMs, a
     [61, ['hangs', 'runs']],
     [150, ['hangs', 'hangs', 'runs']],
   ] as const) {
-    response = deferred()
+    response = Promise.withResolvers<void>()
     for (let count = 0; count < seconds; count++) tick()
     response.resolve()
     await response.promise
@@ -137,7 +136,7 @@ t.test('a call’s timeout excludes the time that the event loop was blocked, bu
 t.test('a continuous flow of messages does not starve the event loop', async (t) => {
   const { port1, port2 } = new MessageChannel()
   t.teardown(() => port1.close())
-  const [done, order] = [deferred(), [] as string[]]
+  const [done, order] = [Promise.withResolvers<void>(), [] as string[]]
   const send = (): void => port2.postMessage([['call', 1, undefined, 'work', 'none']])
   new ThreadChannel<{ work(): void }, object>(port1).serve({
     work() {

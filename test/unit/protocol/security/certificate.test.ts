@@ -5,7 +5,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   digestOf,
@@ -114,7 +114,7 @@ t.test('validity beyond 2049 is written with four digits of the year', async (t)
 })
 
 t.test('any serial, time and id round-trips through a certificate', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ minLength: serialBytes, maxLength: serialBytes }),
       fc.integer({ min: 0, max: 200 * 365 }),
@@ -136,7 +136,7 @@ t.test('a corrupted certificate never verifies, and throws only as malformed', a
   const rejected = { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'malformed' } }
   t.throws(() => readCertificate(new Uint8Array()), rejected)
   t.throws(() => readCertificate(new Uint8Array(5000)), rejected)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(nodeDer.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
       const bytes = Uint8Array.from(nodeDer)
       bytes[at] = (bytes[at] as number) ^ flip

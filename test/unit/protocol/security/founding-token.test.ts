@@ -3,7 +3,7 @@
  * certificate and the managers' join secret are derived, so the root's signature must be deterministic too.
  */
 import { createHash, randomBytes, verify } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { signDeterministically } from '../../../../lib/protocol/security/founding-root.js'
@@ -52,7 +52,7 @@ t.test('roots and signatures have the same bytes as in 0.10.0, whether s is high
 })
 
 t.test('Node verifies every deterministic signature', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 100 }), (seed, message) => {
       const { issuer, certificate } = foundingRoot(seed)
       const key = readCertificate(certificate).x509.publicKey

@@ -2,7 +2,7 @@
  * Tests the format of join tokens, and of join strings (`skein://TOKEN@host:port`), with which a peer joins a cluster. A parse
  * error names the invalid part and never reveals the secret.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, messageOf } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -119,7 +119,7 @@ t.test('one mistyped character is found, and the error says in which part', asyn
 })
 
 t.test('a refusal never shows the secret', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(200), fc.constantFrom('', '-', '@', '#', 'SKN-'), (at, junk) => {
       const intact = `skein://${text}@host:7000`
       const broken = intact.slice(0, at) + junk + intact.slice(at)

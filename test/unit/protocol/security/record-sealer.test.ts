@@ -2,7 +2,7 @@
  * Tests the encryption (sealing) of stored records, such as Raft log entries, with the cluster's data key. `open` decrypts a
  * record. Its second argument names the record in errors, and its third must equal the location that was passed to `seal`.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { isSealed, LogSealing, makeSealKey, RecordSealer, sealedExtraBytes } from '../../../../lib/protocol/security/index.js'
@@ -11,9 +11,9 @@ const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }
 const rejected = { code: 'ERR_SKEIN_CORRUPT', message: /^a test cannot be opened: .*join again as a new node/ }
 const location = Buffer.from('here')
 
-t.test('any process with the data key opens a sealed record, and sealing adds 41 bytes', (t) => {
+t.test('any process with the data key opens a sealed record, and sealing adds 41 bytes', async (t) => {
   const [ours, theirs] = [new RecordSealer('raft log', sealing), new RecordSealer('raft log', sealing)]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.uint8Array({ maxLength: 40 }), (plain, where) => {
       const sealed = ours.seal(plain, where)
       t.equal(sealed.length, plain.length + sealedExtraBytes)
@@ -21,13 +21,12 @@ t.test('any process with the data key opens a sealed record, and sealing adds 41
     }),
   )
   t.equal(sealedExtraBytes, 41)
-  t.end()
 })
 
-t.test('a record fails to open if altered or truncated, or with the wrong place, purpose, cluster or key', (t) => {
+t.test('a record fails to open if altered or truncated, or with the wrong place, purpose, cluster or key', async (t) => {
   const sealer = new RecordSealer('raft log', sealing)
   const sealed = sealer.seal(Buffer.from('a command of some length'), location)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(sealed.length * 8 - 1), (bit) => {
       const corrupted = Uint8Array.from(sealed, (byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
       t.throws(() => sealer.open(corrupted, 'a test', location), rejected, `bit ${bit}`)
@@ -45,7 +44,6 @@ t.test('a record fails to open if altered or truncated, or with the wrong place,
   ])
     t.throws(() => other.open(sealed, 'a test', location), rejected)
   t.same(Buffer.from(sealer.open(sealed, 'a test', location)).toString(), 'a command of some length')
-  t.end()
 })
 
 t.test('no two seals share salt and counter: not in one process, not in two', (t) => {
@@ -67,8 +65,8 @@ t.test('records open in any order, even with more sealers than cached keys', (t)
   t.end()
 })
 
-t.test('no encoded value looks sealed, and an unsealed command passes through unchanged', (t) => {
-  fc.assert(fc.property(fc.jsonValue(), (value) => !isSealed(encode(value))))
+t.test('no encoded value looks sealed, and an unsealed command passes through unchanged', async (t) => {
+  await fc.assert(fc.property(fc.jsonValue(), (value) => !isSealed(encode(value))))
   const [log, command] = [new LogSealing(sealing), encode({ requestId: 'r', atMs: 1, by: 'me', ops: [] })]
   t.equal(log.open(command, 7), command)
   const sealed = log.seal(command)
@@ -76,5 +74,4 @@ t.test('no encoded value looks sealed, and an unsealed command passes through un
   t.same(Buffer.from(log.open(sealed, 7)), Buffer.from(command))
   const other = new LogSealing({ ...sealing, dataKey: makeSealKey() })
   t.throws(() => other.open(sealed, 7), { code: 'ERR_SKEIN_CORRUPT', message: /^entry 7 of the raft log cannot be opened/ })
-  t.end()
 })

@@ -3,7 +3,7 @@
  * arguments of `renewalDelayMs` are the validity period, a random fraction that picks that point, the current time, and the
  * number of failed attempts.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   certificateLifetimes,
@@ -18,7 +18,7 @@ const lifetimeMs = 90 * 24 * hourMs
 const validity = { notBeforeMs: 0, notAfterMs: lifetimeMs }
 
 t.test('renewal always falls in its window, which leaves more than 80 days', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: hourMs, max: 10 * lifetimeMs }),
       fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),

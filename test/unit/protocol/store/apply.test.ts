@@ -6,7 +6,7 @@
  * Operations refer to tasks by a numeric handle.
  */
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { CommandOutcome } from '../../../../lib/model/command.js'
 import type { Service } from '../../../../lib/model/spec/service.js'
@@ -77,7 +77,7 @@ const makeTasks = (slotFrom: number, slotTo: number): Op => ({
 })
 
 t.test('two replicas that apply the same commands are equal row by row', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (all) => {
       const [a, b] = [new Tables(), new Tables()]
       for (const [at, each] of all.entries()) {
@@ -91,7 +91,7 @@ t.test('two replicas that apply the same commands are equal row by row', async (
 })
 
 t.test('after any sequence of commands every invariant holds', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (all) => {
       const tables = new Tables()
       for (const [at, each] of all.entries()) {
@@ -105,7 +105,7 @@ t.test('after any sequence of commands every invariant holds', async (t) => {
 })
 
 t.test('task states never go back, assignments never change, and task ids are never reused', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (all) => {
       const tables = new Tables()
       const ever = new Set<string>()
@@ -131,7 +131,7 @@ t.test('task states never go back, assignments never change, and task ids are ne
 
 t.test('a refused command leaves every public row as it was', async (t) => {
   let rejected = 0
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (all) => {
       const tables = new Tables()
       for (const [at, each] of all.entries()) {

@@ -1,7 +1,7 @@
 // Generates random commands for property tests of the replicated store. A command is a Raft log entry with an atomic list of
 // operations. Values come from small sets, so that names, ids, slots (replica numbers) and handles (numeric task ids) collide
 // often. Some are invalid, so that commands are refused too.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { defaultClusterSettings } from '../../../../lib/model/cluster.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { type TaskState, taskStates } from '../../../../lib/model/tasks/task.js'

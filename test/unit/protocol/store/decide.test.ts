@@ -5,7 +5,7 @@
  * `found` bootstraps the cluster.
  */
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { applyCommand } from '../../../../lib/protocol/store/apply.js'
@@ -40,7 +40,7 @@ t.test('resolving specs on the leader gives the same services as resolving them 
     by: 'leader',
     ops: [found, { op: 'cluster.level', level }],
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(op, { maxLength: 40 }), (ops) => {
       const [atLevel1, atLevel2] = [new Tables(), new Tables()]
       applyCommand(atLevel1, first(1), 1)

@@ -4,7 +4,7 @@
  *
  * `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { fairCap } from '../../../../lib/base/fair-cap.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
@@ -60,7 +60,7 @@ t.test('no key reaches another namespace, whatever its text, also after a snapsh
     .array(fc.constantFrom('shop', '/', '-2', '\0', '\x01', 'a'), { minLength: 1, maxLength: 3 })
     .map((parts) => parts.join(''))
   const steps = fc.array(fc.tuple(fc.constantFrom(...names), key, fc.boolean()), { maxLength: 30 })
-  const property = fc.asyncProperty(steps, async (steps) => {
+  const property = fc.property(steps, async (steps) => {
     const { inside, view } = await open()
     const model = new Map(names.map((name) => [name, new Set<string>()]))
     for (const [name, key, isPut] of steps) {
@@ -261,5 +261,5 @@ t.test('a fair cap is the largest under which the sizes fit', async (t) => {
     const cap = fairCap(sizes, total)
     return sumUnder(cap) <= total && (cap === Number.POSITIVE_INFINITY || sumUnder(cap + 1) > total)
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })

@@ -3,7 +3,7 @@
  * sequences of commands, and `command(requestId, ops)` builds one.
  */
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { applyCommand } from '../../../../lib/protocol/store/apply.js'
@@ -22,7 +22,7 @@ function bytesOf(tables: Tables): Buffer {
 
 t.test('a replica restored midway stays byte-equal with one that applied everything', async (t) => {
   await fc.assert(
-    fc.asyncProperty(commands, fc.nat(40), async (all, cut) => {
+    fc.property(commands, fc.nat(40), async (all, cut) => {
       const full = new Tables()
       let restored = new Tables()
       for (const [at, each] of all.entries()) {
@@ -107,7 +107,7 @@ t.test('a snapshot with missing or extra data, a wrong row count or another form
 const task = [1, 'service00001', 1, 1, 1, null, 'running', 'pending', '', null, null, 0, 0, 1]
 
 t.test('a command reads back as it was, and a malformed one is refused with its path', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (all) => {
       for (const each of all) deepStrictEqual(decodeCommand(encodeCommand(each)), decode(encode(each), 1e6))
     }),

@@ -2,7 +2,7 @@
  * Tests the member health that the autopilot acts on: when the leader last received a message from each member (`heardAtMs`), and
  * since when that member's log has been up to date. The autopilot runs on the Raft leader and replaces dead voters with learners.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   type AutopilotView,
@@ -102,7 +102,7 @@ const behaviour = fc.record({
 
 t.test('no step loses the quorum, and dead voters are replaced while learners remain', async (t) => {
   let replaced = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(behaviour, { minLength: 4, maxLength: 6 }), (behaviours) => {
       // Peer 1 is the leader and never fails. Peers 2 and 3 are voters, and the others are learners.
       const behaviourOf = (id: RaftId): Behaviour | undefined => behaviours[id - 2]

@@ -3,7 +3,7 @@
  * wanted number of voters. A learner is stable once it has been caught up for `stableMs`. A member is dead once it has been
  * unresponsive for `deadMs`.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   type AutopilotPlan,
@@ -185,7 +185,7 @@ const typeOf = { promote: 'v', demote: 'l', remove: 'r' } as const
 
 t.test('no step leaves the healthy voters without a majority, adds anybody, or touches the leader', async (t) => {
   let steps = 0
-  fc.assert(
+  await fc.assert(
     fc.property(situation, ({ wanted, members }) => {
       const conf = confOf(members)
       const known = new Map(Object.entries(members).map(([id, { health }]) => [Number(id), health]))
@@ -223,5 +223,5 @@ t.test('following the plan converges on the wanted number of live voters, if eno
       }),
       { numRuns: 2_000 },
     )
-  t.doesNotThrow(converges)
+  await t.resolves(converges())
 })

@@ -2,7 +2,7 @@
  * Tests how Raft membership changes are encoded in log entries. Each change is a letter and a node id: `v` for voter, `l` for
  * learner, `r` for remove and `u` for update. The flag `v1` selects etcd's older entry type, which holds exactly one change.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { decodeConfChange, encodeConfChange } from '../../../../lib/raft/core/index.js'
 import type { ConfChange, EntryType } from '../../../../lib/raft/core/state.js'
@@ -31,7 +31,7 @@ t.test('a change reads as text in the log', (t) => {
   t.end()
 })
 
-t.test('what is encoded decodes to the same', (t) => {
+t.test('what is encoded decodes to the same', async (t) => {
   const single = fc.record({
     type: fc.constantFrom('v' as const, 'l' as const, 'r' as const, 'u' as const),
     nodeId: fc.integer({ min: 1, max: 2 ** 48 - 1 }),
@@ -41,13 +41,12 @@ t.test('what is encoded decodes to the same', (t) => {
     changes: fc.array(single),
   })
   const v1 = single.map((one) => ({ v1: true, transition: 'auto' as const, changes: [one] }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(v1, v2), (change) => {
       t.same(decodeConfChange({ ...encodeConfChange(change), index: 1 }), change)
     }),
     { numRuns: 50 },
   )
-  t.end()
 })
 
 t.test('malformed change data is refused, naming the entry', (t) => {

@@ -2,7 +2,7 @@
  * Tests `EntryPages`, which holds Raft log entries in memory. It copies (packs) older entries into pages, and keeps the newest as
  * they arrived (loose).
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { EntryPages } from '../../../../lib/raft/core/entry-pages.js'
 import type { Entry, EntryType } from '../../../../lib/raft/core/state.js'
@@ -37,7 +37,7 @@ function summarise(entries: readonly Entry[]): string {
 
 t.test('packed entries read back unchanged after appends, truncation and compaction', async (t) => {
   let packed = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(actions, { minLength: 1, maxLength: 12 }), fc.nat(), fc.nat(), (list, from, length) => {
       const pages = new EntryPages(5)
       let model: Entry[] = []

@@ -241,7 +241,7 @@ export class Group {
 
   /** Carries out Readys and delivers messages until all is quiet. */
   settle(): void {
-    for (let quiet = false; !quiet; ) {
+    for (let quiet = false; !quiet;) {
       quiet = true
       for (const m of this.peers.flatMap((peer) => peer.take())) {
         quiet = false

@@ -3,7 +3,7 @@
  * are written as lists of terms: `entriesOf(terms, firstIndex)` builds the entries, and `snapshotAt(index, term, conf)` a
  * snapshot.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { entrySizeBytes, limitSize } from '../../../../lib/raft/core/entries.js'
 import { RaftLog } from '../../../../lib/raft/core/log.js'
@@ -222,10 +222,10 @@ t.test('no entry is applied while a snapshot is pending', (t) => {
   t.end()
 })
 
-t.test('a slice joins stable and unstable entries within the size limit', (t) => {
+t.test('a slice joins stable and unstable entries within the size limit', async (t) => {
   const size = entrySizeBytes(entry(1, 1))
   const counts = fc.tuple(fc.nat(5), fc.nat(5)).filter(([stable, unstable]) => stable + unstable > 0)
-  fc.assert(
+  await fc.assert(
     fc.property(counts, fc.nat(), fc.nat(), fc.integer({ min: 0, max: 12 }), ([stable, unstable], a, b, fit) => {
       const log = logOf({ stable: Array(stable).fill(1), unstable: Array(unstable).fill(1), snapshotIndex: 7 })
       const all = entriesOf(Array(stable + unstable).fill(1), 8)
@@ -240,7 +240,6 @@ t.test('a slice joins stable and unstable entries within the size limit', (t) =>
     }),
   )
   t.pass('as a slice of the whole')
-  t.end()
 })
 
 t.test('pages are visited one by one, and no further than needed', (t) => {

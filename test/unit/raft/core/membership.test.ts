@@ -3,7 +3,7 @@
  * configuration, decisions need a majority of both the old (outgoing) and the new voters. `conf(voters, learners)` builds a
  * configuration.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   changeConf,
@@ -144,9 +144,9 @@ const anyChange: fc.Arbitrary<ConfChange> = fc.record({
   changes: fc.array(anySingle, { maxLength: 3 }),
 })
 
-t.test('whatever is changed, each configuration shares a quorum with the one before it', (t) => {
+t.test('whatever is changed, each configuration shares a quorum with the one before it', async (t) => {
   let applied = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 12 }), (sequence) => {
       let current = conf([1, 2, 3])
       for (const change of sequence) {
@@ -165,7 +165,6 @@ t.test('whatever is changed, each configuration shares a quorum with the one bef
     }),
   )
   t.ok(applied > 100, `${applied} changes were legal`)
-  t.end()
 })
 
 /** No two disjoint sets of peers can be quorums, one of each configuration. */

@@ -2,7 +2,7 @@
  * Tests Raft's quorum arithmetic for commits and elections. A joint configuration, used during a membership change, has two
  * halves: the incoming and the outgoing voters.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { JointConfig, Majority } from '../../../../lib/raft/core/quorum.js'
 
@@ -79,9 +79,9 @@ function majorities(ids: readonly number[]): number[][] {
   return subsets.filter((set) => set.length * 2 > ids.length)
 }
 
-t.test('the committed index is the highest that all of some majority of each half have acknowledged', (t) => {
+t.test('the committed index is the highest that all of some majority of each half have acknowledged', async (t) => {
   const indexes = fc.array(fc.nat(20), { minLength: 10, maxLength: 10 })
-  fc.assert(
+  await fc.assert(
     fc.property(someIds, someIds, indexes, (incoming, outgoing, at) => {
       const best = (ids: number[]) =>
         ids.length === 0
@@ -92,20 +92,25 @@ t.test('the committed index is the highest that all of some majority of each hal
     }),
   )
   t.pass('by definition, over all majorities')
-  t.end()
 })
 
-t.test('an election is won when some majority of each half granted it, lost when no outcome of open votes could win it', (t) => {
-  const ballots = fc.array(fc.constantFrom(true, false, undefined), { minLength: 10, maxLength: 10 })
-  fc.assert(
-    fc.property(someIds, someIds, ballots, (incoming, outgoing, cast) => {
-      const wins = (granted: (id: number) => boolean) =>
-        [incoming, outgoing].every((ids) => ids.length === 0 || majorities(ids).some((quorum) => quorum.every(granted)))
-      const expected = wins((id) => cast[id] === true) ? 'VoteWon' : wins((id) => cast[id] !== false) ? 'VotePending' : 'VoteLost'
-      const known = new Map([...cast.entries()].filter((pair): pair is [number, boolean] => pair[1] !== undefined))
-      return new JointConfig(incoming, outgoing).voteResult(known) === expected
-    }),
-  )
-  t.pass('by definition, over all majorities')
-  t.end()
-})
+t.test(
+  'an election is won when some majority of each half granted it, lost when no outcome of open votes could win it',
+  async (t) => {
+    const ballots = fc.array(fc.constantFrom(true, false, undefined), { minLength: 10, maxLength: 10 })
+    await fc.assert(
+      fc.property(someIds, someIds, ballots, (incoming, outgoing, cast) => {
+        const wins = (granted: (id: number) => boolean) =>
+          [incoming, outgoing].every((ids) => ids.length === 0 || majorities(ids).some((quorum) => quorum.every(granted)))
+        const expected = wins((id) => cast[id] === true)
+          ? 'VoteWon'
+          : wins((id) => cast[id] !== false)
+            ? 'VotePending'
+            : 'VoteLost'
+        const known = new Map([...cast.entries()].filter((pair): pair is [number, boolean] => pair[1] !== undefined))
+        return new JointConfig(incoming, outgoing).voteResult(known) === expected
+      }),
+    )
+    t.pass('by definition, over all majorities')
+  },
+)

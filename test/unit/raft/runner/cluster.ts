@@ -5,7 +5,6 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import {
@@ -69,7 +68,7 @@ export class KillableFiles implements WalFiles {
   readonly #disk: WalFiles
   #dead = false
   #pendingCalls = 0
-  readonly #settled = deferred()
+  readonly #settled = Promise.withResolvers<void>()
   readonly #open = new Set<WalFile>()
   /** Awaited before every sync. */
   beforeSync: () => Promise<void> = async () => {}
@@ -294,7 +293,7 @@ export class Cluster {
 
   /** Resolves once `condition` holds. Checks whenever a peer receives a frame, applies an entry or emits an event. */
   until(condition: () => boolean): Promise<void> {
-    const { promise, resolve } = deferred()
+    const { promise, resolve } = Promise.withResolvers<void>()
     const check = () => {
       if (!condition()) return
       this.#waiting.delete(check)

@@ -2,7 +2,7 @@
  * Tests `Packer` and `Unpacker`, which implement the subset of MessagePack that Raft uses, against the general codec (`encode`
  * and `decode`).
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { decode, encode } from '../../../../lib/base/wire/index.js'
@@ -47,7 +47,7 @@ function unpack(reader: Unpacker, like: Plain): Plain {
 }
 
 t.test('Packer and Unpacker agree with the general MessagePack codec', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(plain, (value) => {
       const packed = Buffer.from(pack(new Packer(1 << 20), value).finish())
       if (!packed.equals(encode(value))) throw new Error(`${packed.toString('hex')} is not the encoding`)
@@ -106,7 +106,7 @@ function entriesOf(from: number, count: number, mark: number): readonly Entry[] 
 // between `a` and `b`, in a reusable scratch buffer if `viaScratch` is set.
 t.test('entries come out the same however much of them was packed or read before', async () => {
   const print = (entries: readonly Entry[]): string => JSON.stringify(entries.map(({ index, data }) => [index, [...data]]))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(30), fc.nat(30), fc.boolean(), fc.boolean()), { maxLength: 30 }), (cuts) => {
       let log: Entry[] = [...entriesOf(1, 30, 100)]
       for (const [a, b, viaScratch, isReplaced] of cuts) {

@@ -5,7 +5,6 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { ConfState, Entry } from '../../../../lib/raft/core/state.js'
@@ -41,7 +40,7 @@ t.test('a snapshot is read back as it was saved, with its configuration', async 
 })
 
 t.test('a snapshot is not received while a write to the log hangs, because that would block another thread', async (t) => {
-  const [files, repaired, calls] = [new MemoryFiles(), deferred(), [] as string[]]
+  const [files, repaired, calls] = [new MemoryFiles(), Promise.withResolvers<void>(), [] as string[]]
   const create = files.create.bind(files)
   let isHung = false
   files.create = async (path) => {

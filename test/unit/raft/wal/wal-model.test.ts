@@ -3,7 +3,7 @@
  * and a received snapshot, and `release` deletes the files that a snapshot covers. `FaultyDisk` is an in-memory file system, and
  * `cutPowerAfter(files, n)` fails all operations after n more changes.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { ConfState, Entry, HardState } from '../../../../lib/raft/core/state.js'
@@ -172,7 +172,7 @@ async function play(sequence: readonly Command[], seed: number): Promise<void> {
 }
 
 t.test('whatever is written and whenever the power goes, a reopen finds what was acknowledged', async () => {
-  await fc.assert(fc.asyncProperty(fc.array(commands, { minLength: 5, maxLength: 60 }), fc.nat(1 << 30), play), {
+  await fc.assert(fc.property(fc.array(commands, { minLength: 5, maxLength: 60 }), fc.nat(1 << 30), play), {
     numRuns: 400,
   })
 })

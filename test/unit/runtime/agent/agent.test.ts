@@ -7,7 +7,6 @@
  * and `settle()` lets pending callbacks run.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { makeKey } from '../../../../lib/base/storage/keyspace.js'
@@ -101,7 +100,7 @@ t.test('a stopping agent gives up on a hung driver shortly after the grace perio
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
-  driver.stopGate = deferred()
+  driver.stopGate = Promise.withResolvers<void>()
   let isOver = false
   const stopped = agent.stop().then(() => {
     isOver = true
@@ -149,7 +148,7 @@ t.test(
 
 t.test('a shutdown cancels a hung prepare, and a unit that arrives later is removed', async (t) => {
   const { agent, manager, driver } = bench(t)
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   driver.prepareGate = gate
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -276,7 +275,7 @@ t.test('the last desired state survives a restart', async (t) => {
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
-  driver.stopGate = deferred()
+  driver.stopGate = Promise.withResolvers<void>()
   manager.push(incremental(1, { set: [aTask('web.1.1', 'shutdown')] }))
   await settle()
   t.ok(driver.calls.includes('stop web.1.1'), 'it is being stopped')
@@ -352,7 +351,7 @@ t.test('a task assigned again during its removal starts only after the removal',
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   driver.stopGate = gate
   manager.push(incremental(1, { remove: ['web.1.1'] }))
   manager.push(incremental(2, { set: [aTask('web.1.1')] }))
@@ -371,7 +370,7 @@ t.test('stop leaves the session, stops all tasks concurrently, reports them, the
   manager.first = complete([...tasks, aTask('web.4.1', 'ready')])
   await agent.start()
   await manager.until(() => tasks.every(({ id }) => manager.stateOf(id) === 'running') && manager.stateOf('web.4.1') === 'ready')
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   driver.stopGate = gate
   const stopped = agent.stop()
   await settle()
@@ -431,7 +430,7 @@ t.test('no new session opens while the leave request is in flight', async (t) =>
   await agent.start()
   await manager.until(() => manager.streams === 1)
   await settle()
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   manager.leaveGate = gate
   const stopped = agent.stop()
   for (let pause = 0; pause < 8; pause++) {
@@ -449,7 +448,7 @@ t.test('stop finishes even if the disk is full and a unit hangs', async (t) => {
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   await settle()
-  driver.stopGate = deferred()
+  driver.stopGate = Promise.withResolvers<void>()
   storage.failure = new Error('disk full')
   t.ok(await stopsWithin(60_000, agent, clock))
 })
@@ -460,7 +459,7 @@ t.test('stop gives up on a manager that does not listen, and on a unit that cann
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   await settle()
-  manager.leaveGate = deferred()
+  manager.leaveGate = Promise.withResolvers<void>()
   driver.stopErrors = 100
   let isStopped = false
   const stopped = agent.stop().then(() => {
@@ -484,7 +483,7 @@ t.test('stop does not wait for a response once the quorum is gone', async (t) =>
     await agent.start()
     await manager.until(() => manager.stateOf('web.1.1') === 'running')
     await settle()
-    manager[gate] = deferred()
+    manager[gate] = Promise.withResolvers<void>()
     const last = new AbortController()
     const stopped = agent.stop({ quorumGone: last.signal })
     await settle()
@@ -501,7 +500,7 @@ t.test('stop waits at most a second for a manager that accepts the leave request
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   await settle()
-  manager.reportGate = deferred()
+  manager.reportGate = Promise.withResolvers<void>()
   const stopped = agent.stop()
   await manager.until(() => manager.stateOf('web.1.1') === 'shutdown')
   clock.advance(1_000)
@@ -588,7 +587,7 @@ t.test('the agent starts even if a driver cannot read old logs', async (t) => {
 
 t.test('following the log of a task that is being prepared yields its lines once it runs', async (t) => {
   const { agent, manager, driver } = bench(t)
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   driver.prepareGate = gate
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -719,7 +718,7 @@ t.test('a task whose assignment is stored only after the agent has begun to stop
   await agent.start()
   await manager.until(() => ['web.1.1', 'web.3.1'].every((id) => manager.stateOf(id) === 'running'))
   await settle()
-  const written = deferred()
+  const written = Promise.withResolvers<void>()
   storage.gate = written
   manager.push(incremental(1, { set: [aTask('web.2.1')] }))
   await settle()
@@ -728,7 +727,7 @@ t.test('a task whose assignment is stored only after the agent has begun to stop
   driver.unit('web.1.1').exit({ code: 1 })
   await agent.ended
   storage.failure = undefined
-  const halted = deferred()
+  const halted = Promise.withResolvers<void>()
   driver.stopGate = halted
   const stopped = agent.stop()
   await settle()
@@ -756,7 +755,7 @@ t.test('a task starts only after the stopping task whose data it takes over has 
     ['start-first', 'running', mounting('db.1.2', 'running'), false],
   ] as const) {
     const { agent, manager, driver } = bench(t)
-    const stopped = deferred()
+    const stopped = Promise.withResolvers<void>()
     driver.stopGate = stopped
     manager.first = complete([mounting('db.1.1', 'running')])
     await agent.start()

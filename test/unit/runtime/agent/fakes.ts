@@ -2,7 +2,6 @@
  * Fakes of what a node's agent depends on: the leader that assigns tasks, the driver that runs them, and storage. A test sets a
  * `…Gate` field to block a call until its promise resolves, and an `…Error` field to make the call fail.
  */
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { MemoryStorage } from '../../../../lib/base/storage/memory-storage.js'
 import type { Storage } from '../../../../lib/base/storage/storage.js'
@@ -47,7 +46,7 @@ export function incremental(
 /** The fake driver's handle for one task. It runs until it is stopped or the test calls `exit`. */
 export class FakeUnit implements Unit {
   readonly task: string
-  readonly #end = deferred<UnitEnd>()
+  readonly #end = Promise.withResolvers<UnitEnd>()
   readonly #driver: FakeDriver
   calls: string[] = []
 
@@ -180,7 +179,7 @@ export class FakeManager implements SessionApi {
 
   async *assignments(_node: string, session: string): AsyncGenerator<Assignments> {
     const queue: (Assignments | 'end')[] = this.first === undefined ? [] : [this.first]
-    let wake = deferred()
+    let wake = Promise.withResolvers<void>()
     const add = (item: Assignments | 'end'): void => {
       queue.push(item)
       wake.resolve()
@@ -193,7 +192,7 @@ export class FakeManager implements SessionApi {
       if (item !== undefined) yield item
       else {
         await wake.promise
-        wake = deferred()
+        wake = Promise.withResolvers<void>()
       }
     }
   }
@@ -239,7 +238,7 @@ export class FakeManager implements SessionApi {
   /** Resolves once the condition holds. Checks again after each call from the agent. */
   async until(holds: () => boolean): Promise<void> {
     while (!holds()) {
-      const { promise, resolve } = deferred()
+      const { promise, resolve } = Promise.withResolvers<void>()
       this.#watchers.add(resolve)
       await promise
     }

@@ -6,9 +6,8 @@
  * `bench` builds an agent with a fake leader, a fake driver and a manual clock. `manager.first` is the initial task list,
  * `manager.hellos` lists the attempts to open a session, and `again()` builds a restarted agent.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { momentOf } from '../../../../lib/base/moment.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
@@ -88,7 +87,7 @@ t.test('a task is due when the last confirmed contact reaches its limit on eithe
 
 t.test('the rule never lets a task run past its deadline, and never schedules a check after it', async () => {
   const ms = fc.integer({ min: 0, max: 100_000 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(ms), ms, ms, (times, silentMs, wallMs) => {
       const tasks = times.map((each, at) => ({ id: `${at}`, afterMs: each + 1 }))
       const { due, nextMs } = decideFencing(tasks, { nowMs: 7, wallMs: 7 }, { nowMs: 7 + silentMs, wallMs: 7 + wallMs })
@@ -325,7 +324,7 @@ t.test('a task is fenced in time even if the disk stalls as it starts', async (t
   const b = bench(t)
   b.manager.ledAgoMs = 0
   b.manager.first = complete([selfFencing(aTask('web.1.1'))])
-  const released = deferred()
+  const released = Promise.withResolvers<void>()
   t.teardown(() => released.resolve())
   const start = FakeUnit.prototype.start
   t.teardown(() => {

@@ -4,7 +4,6 @@
  * same storage.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { declaredIds } from '../../../../lib/model/nodes/generic.js'
 import type { AssignedTask } from '../../../../lib/protocol/contract/peers/session.js'
 import { GenericPool } from '../../../../lib/runtime/agent/generic-pool.js'
@@ -36,7 +35,7 @@ t.test('a GPU id is never allocated twice, even after an agent restart or while 
   await runs('web.1.1')
   await manager.until(() => manager.stateOf('web.2.1') === 'rejected')
   t.same([idsOf('web.1.1'), manager.reportOf('web.2.1')?.message], ['z', 'the task reserves 4 gpu, and this node declares 3'])
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   driver.stopGate = gate
   manager.push(incremental(1, { set: [taskWithGpus('web.9.1', 2, 'shutdown'), taskWithGpus('web.9.2', 2)] }))
   await manager.until(() => manager.stateOf('web.9.2') === 'preparing')

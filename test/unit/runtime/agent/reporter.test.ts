@@ -2,9 +2,8 @@
  * Tests `StatusReporter`, which batches a node's task states and sends them to the leader over the node's session. Its optional
  * argument also publishes states through gossip, which needs no leader.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { canAdvance, type TaskState, taskStateRank, taskStates } from '../../../../lib/model/tasks/task.js'
 import type { TaskReport } from '../../../../lib/protocol/contract/peers/session.js'
 import { reportsMax, StatusReporter } from '../../../../lib/runtime/agent/reporter.js'
@@ -43,7 +42,7 @@ function session(
 t.test('while a message is under way changes gather, and only the latest of each task is sent', async (t) => {
   const reporter = new StatusReporter()
   const sent: string[][] = []
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   reporter.update(report('a', 'accepted'))
   session(t, reporter, async (reports) => {
     sent.push(reports.map(({ id, state }) => `${id} ${state}`))
@@ -97,31 +96,28 @@ t.test('a forgotten task is not reported again', async (t) => {
 
 t.test('the reported states of a task only advance, in whatever order updates arrive', async (t) => {
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...taskStates), fc.boolean())),
-      async (updates) => {
-        const reporter = new StatusReporter()
-        const sent = new Map<string, TaskState[]>()
-        const over = session(t, reporter, async (reports) => {
-          for (const { id, state } of reports) sent.set(id, [...(sent.get(id) ?? []), state])
-        })
-        const highest = new Map<string, TaskState>()
-        for (const [id, state, isPause] of updates) {
-          const before = highest.get(id)
-          if (before === undefined || canAdvance(before, state)) highest.set(id, state)
-          reporter.update(report(id, state))
-          if (isPause) await flushed(reporter)
-        }
-        await flushed(reporter)
-        over.end()
-        await over.ended
-        for (const [id, states] of sent) {
-          const isRising = states.every((state, i) => i === 0 || taskStateRank(state) > taskStateRank(states[i - 1] as TaskState))
-          if (!isRising || states.at(-1) !== highest.get(id)) return false
-        }
-        return sent.size === highest.size
-      },
-    ),
+    fc.property(fc.array(fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...taskStates), fc.boolean())), async (updates) => {
+      const reporter = new StatusReporter()
+      const sent = new Map<string, TaskState[]>()
+      const over = session(t, reporter, async (reports) => {
+        for (const { id, state } of reports) sent.set(id, [...(sent.get(id) ?? []), state])
+      })
+      const highest = new Map<string, TaskState>()
+      for (const [id, state, isPause] of updates) {
+        const before = highest.get(id)
+        if (before === undefined || canAdvance(before, state)) highest.set(id, state)
+        reporter.update(report(id, state))
+        if (isPause) await flushed(reporter)
+      }
+      await flushed(reporter)
+      over.end()
+      await over.ended
+      for (const [id, states] of sent) {
+        const isRising = states.every((state, i) => i === 0 || taskStateRank(state) > taskStateRank(states[i - 1] as TaskState))
+        if (!isRising || states.at(-1) !== highest.get(id)) return false
+      }
+      return sent.size === highest.size
+    }),
   )
 })
 
@@ -143,7 +139,7 @@ t.test('due returns unacknowledged reports up to the limit, terminal states firs
 t.test('gossip carries terminal states at once, and other states only if no session has delivered them', async (t) => {
   const rows: string[] = []
   const reporter = new StatusReporter({ set: ({ id, state }) => void rows.push(`${id} ${state}`), delete: () => {} })
-  const stalled = deferred()
+  const stalled = Promise.withResolvers<void>()
   const { ended, end } = session(t, reporter, async ([first]) => (first?.id === 'late' ? await stalled.promise : undefined))
   reporter.update(report('delivered', 'running'))
   reporter.update(report('ended', 'failed'))

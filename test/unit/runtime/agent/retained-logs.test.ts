@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { appendFileSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
@@ -295,7 +295,7 @@ t.test('5,000 silent tasks share one timer, and none is followed or stored until
 
 t.test('no line is lost or doubled, wherever restarts interrupt the copy', async (t) => {
   const step = fc.record({ laterMs: fc.constantFrom(0, 0, 1, 2_000), isError: fc.boolean(), restarts: fc.boolean() })
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
     const [store, segments] = [segmentsInMemory(), new Set<Parameters<SegmentStore['read']>[0]>()]
     const lasting: SegmentStore = {
       ...store,
@@ -331,5 +331,5 @@ t.test('the newest lines are those that sorting all lines gives', async (t) => {
     const { lines: found, isCut } = newest.result()
     return JSON.stringify(found) === JSON.stringify(expected) && isCut === lines < Math.min(tail, all.length)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: runs, seed: 1 }))
+  await t.resolves(fc.assert(property, { numRuns: runs, seed: 1 }))
 })

@@ -2,7 +2,7 @@
  * Tests the state machine with which a node runs a task. `nextTaskAction(state, desired, hasUnit)` picks the next step, and
  * `stateAfterStep` turns its result into a new state. A unit is the driver's handle for a prepared task.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { parseTaskText } from '../../../../lib/model/legacy-text/tasks.js'
 import {
@@ -90,7 +90,7 @@ t.test('a terminal state never changes, whatever is desired or observed', async 
 })
 
 t.test('the desired state never moves backwards', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...desiredStates)), (requested) => {
       let present: DesiredState = 'ready'
       for (const desire of requested) {
@@ -126,7 +126,7 @@ t.test(
       fc.record({ type: fc.constant('restart' as const) }),
       fc.record({ type: fc.constant('stray' as const), outcome }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...desiredStates), fc.array(step, { maxLength: 60 }), (first, steps) => {
         let state = 'assigned' as TaskState
         let desired = first
@@ -171,7 +171,7 @@ t.test(
 )
 
 t.test('repeated actions always reach an end: no state loops', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...agentStates), fc.constantFrom(...desiredStates), fc.boolean(), (state, desired, hasUnit) => {
       let present: TaskState = state
       let unit = hasUnit

@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { noTraffic, type UsageRow } from '../../../../lib/model/tasks/usage.js'
@@ -47,7 +47,7 @@ t.test('no label and no other line changes a gauge', async (t) => {
     const gauge = gaugeIn(text, 'jobs')
     return 'value' in gauge && gauge.value === all.reduce((sum, { name, value }) => sum + (name === 'jobs' ? value : 0), 0)
   })
-  t.doesNotThrow(() => fc.assert(isRight, seeded))
+  await t.resolves(fc.assert(isRight, seeded))
 })
 
 t.test('any text gives a finite value or a short fault', async (t) => {
@@ -56,7 +56,7 @@ t.test('any text gives a finite value or a short fault', async (t) => {
     const gauge = gaugeIn(text, 'jobs')
     return 'value' in gauge ? Number.isFinite(gauge.value) : gauge.fault.length < 500
   }
-  t.doesNotThrow(() => fc.assert(fc.property(noise, isSane), seeded))
+  await t.resolves(fc.assert(fc.property(noise, isSane), seeded))
   for (const piece of ['jobs', 'jobs{"', '1', ' ', 'x jobs\n'])
     t.ok(isSane(`jobs ${piece.repeat(2 ** 20 / piece.length)}`), piece)
 })

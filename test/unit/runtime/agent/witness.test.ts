@@ -4,7 +4,6 @@
  * task's stop until it is resolved.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { TaskStateListener } from '../../../../lib/runtime/agent/index.js'
 import { bench } from './bench.js'
 import { aTask, complete, incremental, settle } from './fakes.js'
@@ -33,7 +32,7 @@ t.test('a witness sees every state of a task, the stop request before the task s
     changes(),
     states.map((state) => `web.1.1 ${state}`),
   )
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   driver.stopGate = gate
   manager.push(incremental(1, { set: [aTask('web.1.1', 'shutdown')] }))
   await settle()

@@ -6,7 +6,7 @@
  * `store` lets the leader build images and inspect volumes through the driver. A `remote` driver runs tasks in another system,
  * such as Kubernetes.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ReferencedFiles } from '../../../../lib/features/stacks/compose/source/referenced-files.js'
 import { Variables } from '../../../../lib/features/stacks/compose/source/variables.js'
@@ -105,7 +105,7 @@ t.test('hostsIn finds a name in a variable or command only where it is used as a
   for (const text of others) t.notOk(hostsIn(text).includes('db'), text)
   const pieces = fc.array(fc.constantFrom('db', 'x', ':', '://', '@', '=', ' ', '80', 'host', '.', '/'), { maxLength: 30 })
   const isFound = (parts: string[]) => hostsIn(parts.join('')).every((host) => host !== '' && parts.join('').includes(host))
-  fc.assert(fc.property(pieces, isFound), { seed: 1, numRuns: 200 })
+  await fc.assert(fc.property(pieces, isFound), { seed: 1, numRuns: 200 })
 })
 
 t.test(

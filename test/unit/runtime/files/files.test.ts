@@ -2,7 +2,7 @@
  * Tests the files that a deploy uploads: packing them as a tar archive, rejecting damaged or unsafe archives, and merging a new
  * version into a node's copy that tasks may have changed.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { folderInMemory } from '../../../../lib/runtime/files/folder.js'
 import { type FileListing, type FileState, planMerge } from '../../../../lib/runtime/files/merge.js'
@@ -24,7 +24,7 @@ async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
 t.test('what is packed is read again, whatever the order of the files and the size of the chunks', async (t) => {
   const name = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 60 }).filter((text) => !/[/\0.]/.test(text))
   const files = fc.dictionary(name, fc.uint8Array({ maxLength: 700 }), { maxKeys: 4 })
-  const property = fc.asyncProperty(files, fc.integer({ min: 100, max: 900 }), async (input, size) => {
+  const property = fc.property(files, fc.integer({ min: 100, max: 900 }), async (input, size) => {
     const bytes = Buffer.concat(await collect(packFolder(folderInMemory(input, options))))
     const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
     let count = 0
@@ -41,7 +41,7 @@ t.test('what is packed is read again, whatever the order of the files and the si
 
 t.test('a damaged archive is read or refused as damaged, and nothing else happens', async (t) => {
   const full = Buffer.concat(await collect(packFolder(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
-  const property = fc.asyncProperty(fc.nat(full.length - 1), fc.nat(255), fc.nat(2 * full.length), async (at, byte, end) => {
+  const property = fc.property(fc.nat(full.length - 1), fc.nat(255), fc.nat(2 * full.length), async (at, byte, end) => {
     const bytes = Buffer.from(full).fill(byte, at, at + 1)
     return await collect(readTar([bytes.subarray(0, end)])).then(Boolean, ({ code }) => code === 'ERR_SKEIN_BAD_MESSAGE')
   })

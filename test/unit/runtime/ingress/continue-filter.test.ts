@@ -2,7 +2,7 @@
  * Tests `ContinueFilter`, with which the proxy removes `100 Continue` responses from a task's byte stream before it is parsed.
  * Cuts are the offsets at which the stream is split into chunks.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { httpLimits } from '../../../../lib/runtime/ingress/proxy/http/limits.js'
 import { ContinueFilter } from '../../../../lib/runtime/ingress/proxy/http/upstream/continue-filter.js'
@@ -31,7 +31,7 @@ t.test('only the status 100 before each final response is dropped, wherever the 
       return text === retained.join('') + head + body && dropped === before.length - retained.length
     })
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
 })
 
 t.test('the result for random text does not depend on the cuts', async (t) => {
@@ -40,7 +40,7 @@ t.test('the result for random text does not depend on the cuts', async (t) => {
     const [full, cut] = [[], cuts].map((each) => JSON.stringify(filtered(new ContinueFilter(), pieces.join(''), each)))
     return full === cut
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })
 
 t.test('an oversized response head is passed on for the parser to reject', async (t) => {

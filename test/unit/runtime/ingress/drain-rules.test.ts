@@ -3,7 +3,6 @@
  * its proxy process. `drainMs` is a service's own drain time, and an outage means that new clients are refused during the drain.
  */
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { watchProxy } from '../../../../lib/runtime/ingress/peer/watchdog.js'
 import { closesStreams, waitsFor } from '../../../../lib/runtime/ingress/proxy/drain-rules.js'
@@ -70,14 +69,14 @@ t.test('a node serves unless an HTTP port or every port has failed', async (t) =
 })
 
 t.test('the watchdog reports an unresponsive proxy, but not after the peer itself has stalled', async (t) => {
-  const [clock, ended] = [new ManualClock(), deferred<string>()]
-  let [response, hangReports] = [deferred<void>(), 0]
+  const [clock, ended] = [new ManualClock(), Promise.withResolvers<string>()]
+  let [response, hangReports] = [Promise.withResolvers<void>(), 0]
   const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: ended.promise }
   watchProxy(proxy, clock, () => hangReports++)
   clock.advance(14_000)
   response.resolve()
   await response.promise
-  response = deferred()
+  response = Promise.withResolvers<void>()
   // Time passes without timers firing, as when the peer's process is suspended.
   clock.stall(600_000)
   clock.advance(10_000)
@@ -92,14 +91,14 @@ t.test('the watchdog reports an unresponsive proxy, but not after the peer itsel
 
 t.test('a new proxy may start slowly, and then has the usual limit', async (t) => {
   const clock = new ManualClock()
-  let [response, hangReports] = [deferred<void>(), 0]
-  const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: deferred<string>().promise }
+  let [response, hangReports] = [Promise.withResolvers<void>(), 0]
+  const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: Promise.withResolvers<string>().promise }
   watchProxy(proxy, clock, () => hangReports++, undefined, { isStarting: true })
   clock.advance(100_000)
   t.equal(hangReports, 0)
   response.resolve()
   await response.promise
-  response = deferred()
+  response = Promise.withResolvers<void>()
   clock.advance(17_000)
   t.equal(hangReports, 1)
 })

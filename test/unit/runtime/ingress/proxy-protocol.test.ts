@@ -2,7 +2,7 @@
  * Tests how the proxy learns a client's address behind a load balancer: from a PROXY protocol header (v1 or v2), or from
  * forwarding headers such as X-Forwarded-For.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { addressMatcher, isAddressRange } from '../../../../lib/model/traffic/address-ranges.js'
 import { forwardedClient } from '../../../../lib/runtime/ingress/proxy/http/forwarded.js'
@@ -28,7 +28,7 @@ t.test('a written header parses back, and any prefix of it counts as incomplete'
     if (bytes.some((_, length) => parseProxyHeader(bytes.subarray(0, length)) !== undefined)) return false
     return spelled(read.ends?.source) === spelled(ends.source) && spelled(read.ends?.destination) === spelled(ends.destination)
   })
-  t.doesNotThrow(() => fc.assert(check, seeded))
+  await t.resolves(fc.assert(check, seeded))
 })
 
 t.test('a damaged header is accepted or rejected within 4096 bytes', async (t) => {
@@ -41,7 +41,7 @@ t.test('a damaged header is accepted or rejected within 4096 bytes', async (t) =
       return parseProxyHeader(bytes) !== undefined
     },
   )
-  t.doesNotThrow(() => fc.assert(check, { ...seeded, numRuns: 3_000 }))
+  await t.resolves(fc.assert(check, { ...seeded, numRuns: 3_000 }))
 })
 
 t.test('headers at the edges of the format', async (t) => {
@@ -97,7 +97,7 @@ t.test('the client is the last address that is not a trusted proxy', async (t) =
   const check = fc.property(fc.constantFrom('forwarded', 'x-forwarded-for', 'x-real-ip'), items, (name, value) =>
     isAddressRange(forwardedClient({ [name]: value }, origin, isTrusted).address),
   )
-  t.doesNotThrow(() => fc.assert(check, seeded), 'the address is always an address')
+  await t.resolves(fc.assert(check, seeded), 'the address is always an address')
 })
 
 t.test('an IPv6 address that ends in dotted numbers does not become an IPv4 address', async (t) => {

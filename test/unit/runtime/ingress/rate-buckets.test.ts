@@ -2,7 +2,7 @@
  * Tests a route's per-client rate limit. `take(client, nowMs)` returns 0 if the request may pass, and otherwise the milliseconds
  * to wait.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { clientOf, RateBuckets } from '../../../../lib/runtime/ingress/proxy/http/options/rate-buckets.js'
 
@@ -39,7 +39,7 @@ t.test('each client is treated as by a token bucket of its own', async (t) => {
       return passes === (buckets.take(client, nowMs) === 0)
     })
   })
-  t.doesNotThrow(() => fc.assert(holds, { seed: 1 }))
+  await t.resolves(fc.assert(holds, { seed: 1 }))
 })
 
 t.test('a flood of clients does not overfill the table, reset a limited client or lock out a new one', async (t) => {
@@ -53,7 +53,7 @@ t.test('a flood of clients does not overfill the table, reset a limited client o
     })
     return isFair && buckets.take('refused', 1_000) === 59_000 && buckets.take('late', 200_000) === 0 && buckets.size === 1
   })
-  t.doesNotThrow(() => fc.assert(holds, { seed: 1 }))
+  await t.resolves(fc.assert(holds, { seed: 1 }))
 })
 
 t.test('a client is an IPv4 address in any spelling, or an IPv6 /64', async (t) => {

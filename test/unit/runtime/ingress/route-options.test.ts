@@ -2,7 +2,7 @@
  * Tests the parts of the proxy's HTTP route options: access rules (guards), forward authentication, path normalisation,
  * compression and password checks. The catalog is a node's list of services and tasks.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { CatalogService } from '../../../../lib/model/traffic/catalog.js'
 import { readUsers } from '../../../../lib/model/traffic/htpasswd.js'
@@ -67,7 +67,7 @@ t.test('every spelling of a path is normalised to that path, or treated as ambig
   const slash = fc.constantFrom('/', '//', '\\', '%2f', '%5C', ';a=b/', '/./', '/x/..%2f')
   const spelled = fc.tuple(...[...'/api/key'].map((each) => (each === '/' ? slash : letter(each))))
   const holds = fc.property(spelled, (parts) => (loosePath(`/${parts.join('')}`) ?? '/api/key') === '/api/key')
-  t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(holds, { seed: 1, numRuns: 500 }))
 })
 
 t.test('the content encoding follows the q-values in Accept-Encoding', async (t) => {
@@ -93,7 +93,7 @@ t.test('a user list accepts only supported hashes, and its errors never quote a 
     const { hashes, fault } = readUsers(text)
     return hashes.size === 0 && fault?.includes('hush') === false
   })
-  t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(holds, { seed: 1, numRuns: 500 }))
 })
 
 t.test('pending password guesses are bounded, and delay another route by only one check', async (t) => {

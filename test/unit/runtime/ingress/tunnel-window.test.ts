@@ -27,7 +27,7 @@ function simulate(seed: number, roundTripMs: number, megabits: number) {
     let creditBytes = 0
     function send(moreBytes: number): void {
       assert(Number.isInteger(moreBytes) && moreBytes >= 0 && path.freeBytes >= 0)
-      for (creditBytes += moreBytes; creditBytes > 0; ) {
+      for (creditBytes += moreBytes; creditBytes > 0;) {
         const bytes = Math.ceil(random() * payloadBytesMax)
         creditBytes -= bytes
         link.busyUntilMs = Math.max(link.busyUntilMs, events.now) + (8 * bytes) / (1_000 * link.megabits)

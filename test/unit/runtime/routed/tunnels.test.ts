@@ -2,7 +2,7 @@
  * Tests how a node monitors and repairs its WireGuard tunnels to other nodes. `sample` records the state that `wg` reports, and
  * `update` returns the arguments for `wg set`. A silent tunnel is one on which nothing has arrived for `silentMs`.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { readDump, silentMs, type WireGuardPeer, WireGuardPeers } from '../../../../lib/runtime/routed/tunnels.js'
 
@@ -65,8 +65,8 @@ t.test("wg's dump output is parsed, and garbage causes no error", async (t) => {
     return JSON.stringify([...peers]) === JSON.stringify([[key, { endpoint, blocks, hasHandshake, receivedBytes }]])
   })
   const noise = fc.string({ unit: fc.constantFrom('\t', '\t', '\n', '1', 'x', ','), size: 'medium' })
-  t.doesNotThrow(() => fc.assert(readsBack, { seed: 1 }))
-  t.doesNotThrow(() =>
+  await t.resolves(fc.assert(readsBack, { seed: 1 }))
+  await t.resolves(
     fc.assert(
       fc.property(noise, (text) => Number.isFinite(readDump(text).port)),
       { seed: 1 },

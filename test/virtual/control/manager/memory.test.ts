@@ -22,7 +22,7 @@ async function start(t: Test, name: string, heap: ScriptedHeap | undefined, opti
 /** Adds jobs until the smallest one is refused. */
 async function fill(peer: Peer): Promise<void> {
   for (const size of [100_000, 5_000, 0])
-    for (let error: unknown; error === undefined; )
+    for (let error: unknown; error === undefined;)
       error = await createQueue(peer, 'mail')
         .add('x'.repeat(size), { attemptsMax: 1 })
         .then(
@@ -113,7 +113,7 @@ t.test('the keys that jobs commit may use the reserve, and fail the attempt beyo
     concurrency: 10,
     onFailed: ({ message }) => void errors.push(message),
   })
-  await eventually('three attempts have failed', () => errors.length === 3)
+  await eventually('three attempts have failed', async () => errors.length === 3)
   await worker.stop()
   t.match(errors[0], /no memory for the keys/)
   t.match((await queue.status()).counts, { completed: 7, dead: 3 })

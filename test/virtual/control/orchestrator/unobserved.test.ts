@@ -5,7 +5,6 @@
  */
 import { once } from 'node:events'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { inlineDriver, type RuntimeDriver, type ServiceSpec } from '../../../../lib/index.js'
 import type { ExecOptions } from '../../../../lib/model/tasks/task-io.js'
 import { classifyExecError } from '../../../../lib/runtime/drivers/probe-failure.js'
@@ -25,7 +24,7 @@ async function setUp(t: Teardown, managers = 1) {
   const cluster = await startCluster(t, { managers })
   const { services, tasks } = cluster.client
   const engine = { outage: undefined as Outage | undefined, back: Promise.resolve(), isBroken: false, isHealthy: true }
-  const broken = deferred()
+  const broken = Promise.withResolvers<void>()
   const runs = async ({ signal }: { signal: AbortSignal }) => void (await once(signal, 'abort'))
   const inline = inlineDriver({ functions: { good: runs, better: runs, 'fails-checks': runs, exits: runs } })
   const driver: RuntimeDriver = {
@@ -61,7 +60,7 @@ async function setUp(t: Teardown, managers = 1) {
     )
   /** Returns the function that ends the outage. */
   const begin = (outage: Outage) => {
-    const back = deferred()
+    const back = Promise.withResolvers<void>()
     Object.assign(engine, { outage, back: back.promise, isBroken: true })
     broken.resolve()
     return () => {

@@ -6,7 +6,6 @@ import { mkdirSync, readdirSync, readFileSync, realpathSync, renameSync, rmSync,
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { openWriteQueue } from '../../../../lib/base/storage/write-queue.js'
 import { runName } from '../../../../lib/features/backup/off-site/layout.js'
@@ -236,7 +235,7 @@ t.test('a backup to a directory that hangs is listed before it is overdue', asyn
   const { client } = await startCluster(t, { managers: 1 })
   const { dir, spec } = targetIn(t)
   const { nextAt = new Date() } = await client.backups.schedule({ ...spec, cron: '0 0 * * * *' })
-  const [writes, repaired] = [await openWriteQueue(realpathSync(dir)), deferred()]
+  const [writes, repaired] = [await openWriteQueue(realpathSync(dir)), Promise.withResolvers<void>()]
   t.teardown(writes.close)
   for (let count = 0; count < 2; count++) void writes.queue.run(() => repaired.promise)
   await pass(nextAt.getTime() - clock.wallMs() + 360_000)

@@ -68,7 +68,7 @@ async function setUp(t: Test, mode: unknown, { hasProject = false } = {}) {
   const backUp = async (count: number, cron: string, prune: boolean) => {
     await client.backups.schedule({ ...target, cron, prune, keep: { last: 1, daily: 0, weekly: 0 } })
     const seen = new Set(await names())
-    for (const wanted = seen.size + count; seen.size < wanted; ) {
+    for (const wanted = seen.size + count; seen.size < wanted;) {
       const { size } = seen
       await eventually('the next backup has begun', async () => {
         await pass(5_000)

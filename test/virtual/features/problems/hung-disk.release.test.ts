@@ -7,7 +7,6 @@ import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { ClassicLevel } from 'classic-level'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import type { Client } from '../../../../lib/index.js'
 import { nodeFiles } from '../../../../lib/raft/wal/index.js'
 import type { TestNode } from '../../../cluster/test-nodes.js'
@@ -44,7 +43,7 @@ for (const method of ['create', 'open'] as const) {
 
 /** Returns the function that repairs the disk. */
 function hang(t: Test, { dir }: TestNode): () => void {
-  const repaired = deferred()
+  const repaired = Promise.withResolvers<void>()
   gates.set(dir, () => repaired.promise)
   t.teardown(() => repaired.resolve())
   return () => repaired.resolve()

@@ -4,7 +4,6 @@
  */
 import { once } from 'node:events'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/async/deferred.js'
 import { createQueue, FinalError } from '../../../../lib/features/queues/index.js'
 import { connect, eventually, startPeer } from '../../support.js'
 
@@ -91,7 +90,7 @@ t.test('each namespace has its own queues', async (t) => {
 })
 
 t.test('a peer that stops finishes its jobs first, and hands back those that take too long', async (t) => {
-  const [queue, proceed] = [createQueue<string, string>(client, 'slow', { attemptsMax: 1 }), deferred()]
+  const [queue, proceed] = [createQueue<string, string>(client, 'slow', { attemptsMax: 1 }), Promise.withResolvers<void>()]
   let begun = 0
   createQueue<string>(worker, 'slow').work(
     async ({ data, signal }) => {

@@ -3,7 +3,6 @@
  * received.
  */
 import { setMaxListeners } from 'node:events'
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { Channel } from '../../../../base/async/channel.js'
 import { messageOf } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
@@ -21,7 +20,7 @@ export async function* accessLogs(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
   const stop = new AbortController()
-  const stopped = anySignal([stop.signal, ...(signal ? [signal] : [])])
+  const stopped = AbortSignal.any([stop.signal, ...(signal ? [signal] : [])])
   setMaxListeners(0, stopped) // each node adds a listener
   const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
   const query = request.follow ? request : withExtraLine(request)

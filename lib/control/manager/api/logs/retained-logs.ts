@@ -7,9 +7,7 @@
 import { setMaxListeners } from 'node:events'
 import { Readable } from 'node:stream'
 import { abortable } from '../../../../base/async/abort.js'
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { Channel } from '../../../../base/async/channel.js'
-import { deferred } from '../../../../base/async/deferred.js'
 import { mergeSorted } from '../../../../base/async/merge-sorted.js'
 import { messageOf } from '../../../../base/errors.js'
 import { HeapShare } from '../../../../base/heap-share.js'
@@ -109,7 +107,7 @@ async function* existingLines(
   const searches = isSearch(request)
   const tasks = scope.tasks()
   const listed = tasks.map((task) => ({ id: taskId(task), node: task.node }))
-  const stopped = anySignal(signal ? [signal] : [])
+  const stopped = AbortSignal.any(signal ? [signal] : [])
   setMaxListeners(0, stopped) // each node adds a listener
   const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed, share }
   const isStreamed = !searches && request.tail === undefined
@@ -148,13 +146,13 @@ const byTime = (a: LogLine, b: LogLine): number => a.at.getTime() - b.at.getTime
 /** Yields the nodes' existing lines in the order of time, as fast as the reader takes them. Returns the rest as `gatherLogs` does. */
 async function* streamLogs(sources: Sources, scope: LogScope, request: LogRequest, signal: AbortSignal) {
   const over = new AbortController()
-  const stopped = anySignal([signal, over.signal])
+  const stopped = AbortSignal.any([signal, over.signal])
   setMaxListeners(0, stopped)
   const hosts = new Set(sources.listed.map(({ node }) => node))
   const unsorted = new BoundedLines<LogLine>(tailLimit, Infinity, 'newest', sources.share)
   const queries = Array.from(sources.nodes, (node) => {
     const items = new Channel<LogLine>(waitingCharsMax, sizeOf)
-    const sorted = deferred<undefined>()
+    const sorted = Promise.withResolvers<undefined>()
     const take = (line: LogLine, isSorted: boolean) => {
       if (!isSorted) return unsorted.add(line)
       sorted.resolve(undefined)

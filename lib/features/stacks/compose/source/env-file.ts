@@ -97,7 +97,7 @@ export function readEnvText({ text: input, isDamaged }: DecodedText, env: Enviro
   }
   const lookUp: LookUp = (name) => outside(name) ?? earlier(name) ?? earlierFiles?.(name)
   let line = 1
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const found = assignmentAt(text, at, line)
     const end = found?.end ?? endOfLine(text, at)
     const next = line + countLines(text, at, end)

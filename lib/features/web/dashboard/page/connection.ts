@@ -100,7 +100,7 @@ export async function readStream<T>(
   const { body } = await request(path, { signal: AbortSignal.any([signal, unresponsive.signal]) })
   const chunks = body!.pipeThrough(new TextDecoderStream()).getReader()
   reader.opened?.()
-  for (let rest = ''; ; ) {
+  for (let rest = ''; ;) {
     const silence = setTimeout(() => unresponsive.abort(new Error('the connection is unresponsive')), 3 * heartbeatMs)
     const { value } = await chunks.read().finally(() => clearTimeout(silence))
     signal.throwIfAborted()

@@ -1,5 +1,4 @@
 /** `skein compose up` without `--detach`: follows the logs from the deploy until the services have ended, and stops them at Ctrl-C. */
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { isSkeinError } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
 import { retryClassOf } from '../../../../base/retry.js'
@@ -77,7 +76,7 @@ async function* linesUntil(
       if (!signal.aborted && !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && retryClassOf(error) === undefined) throw error
     }
   }
-  const signal = anySignal([over, session.signal])
+  const signal = AbortSignal.any([over, session.signal])
   while (!signal.aborted) {
     yield* read(true, signal)
     await pause(session.deps.clock, pollMs, signal)

@@ -1,6 +1,5 @@
 /** Lists and signals the processes in a service's running containers on this node. */
 
-import { anySignal } from '../../../../base/async/any-signal.js'
 import type { ContainerProcesses, SignalledContainer } from '../../../../model/tasks/engine-container.js'
 import { type Engine, ignoreStatuses } from '../engine.js'
 import { listContainers } from '../host/list-containers.js'
@@ -22,7 +21,7 @@ export async function signalContainers(
     await engine.call('POST', `${path}/kill`, { query: { signal: order.signal }, signal })
     const patience = AbortSignal.timeout(exitWithinMs)
     try {
-      await engine.call('POST', `${path}/wait`, { signal: anySignal([signal, patience]) }).catch(ignoreStatuses(404))
+      await engine.call('POST', `${path}/wait`, { signal: AbortSignal.any([signal, patience]) }).catch(ignoreStatuses(404))
     } catch (error) {
       if (!patience.aborted) throw error
     }

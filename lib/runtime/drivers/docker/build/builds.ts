@@ -5,7 +5,6 @@
  */
 import { open } from 'node:fs/promises'
 import { addAbortSignal, PassThrough } from 'node:stream'
-import { deferred } from '../../../../base/async/deferred.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { parseImage, readImage } from '../../../../model/data/image.js'
 import type { BuildOutput, SavedBuild } from '../../../../model/data/image-build.js'
@@ -47,7 +46,7 @@ class Build {
   readonly #stages: string[] = []
   #saved: SavedImage | undefined
   #receivedBytes = 0
-  #changed = deferred()
+  #changed = Promise.withResolvers<void>()
   #end: BuildOutput['end']
   #done: Promise<void> = Promise.resolve()
 
@@ -212,7 +211,7 @@ class Build {
 
   #wake(): void {
     this.#changed.resolve()
-    this.#changed = deferred()
+    this.#changed = Promise.withResolvers<void>()
   }
 }
 

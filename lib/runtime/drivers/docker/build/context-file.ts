@@ -79,7 +79,7 @@ export class ContextFile {
     const entries = new Map<string, ContextEntry>()
     this.#ends = []
     let extended = new Map<string, string>()
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const header = await this.#text(at, blockBytes)
       if (header.startsWith('\0')) return inTreeOrder(entries)
       const field = (from: number, length: number): string => header.slice(from, from + length).replace(/\0.*/s, '')
@@ -112,7 +112,7 @@ export class ContextFile {
   }
 
   async *#read(from: number, length: number): AsyncGenerator<Buffer> {
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const piece = Buffer.allocUnsafe(Math.min(pieceBytes, length - done))
       const { bytesRead } = await this.#file.read(piece, 0, piece.length, from + done)
       if (bytesRead === 0) throw damaged()
@@ -141,7 +141,7 @@ function damaged(): Error {
 
 function paxRecords(text: string): Map<string, string> {
   const records = new Map<string, string>()
-  for (let rest = text; rest !== ''; ) {
+  for (let rest = text; rest !== '';) {
     const [head, length, key = ''] = /^(\d+) ([^=]+)=/.exec(rest) ?? []
     if (head === undefined || Number(length) <= head.length) throw damaged()
     records.set(key, rest.slice(head.length, Number(length) - 1))

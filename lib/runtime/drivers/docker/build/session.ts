@@ -49,7 +49,7 @@ export async function openSession(
   const server = process
     .getBuiltinModule('node:http2')
     .createServer()
-    .on('stream', (stream, requestHeaders) => void serve(stream, requestHeaders, offer))
+    .on('stream', (stream, requestHeaders) => void serve(stream as ServerHttp2Stream, requestHeaders, offer))
   server.emit('connection', socket)
   return { id, close: () => void socket.destroy() }
 }

@@ -3,7 +3,6 @@
  * that accesses the files as root, keeps it between copy passes, and closes after `idleMs` without use.
  */
 
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
@@ -69,7 +68,7 @@ export class TransferSession {
   async *run(command: MoverCommand, signal = this.ended, input?: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
     this.#commands++
     try {
-      yield* (await this.mover()).run(command, anySignal([signal, this.ended]), input)
+      yield* (await this.mover()).run(command, AbortSignal.any([signal, this.ended]), input)
     } finally {
       this.#commands--
       this.touch()

@@ -6,7 +6,6 @@
  * successive samples to find the culprits ("fillers").
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Logger } from '../../../../base/logger.js'
 import type { DiskGauge } from './gauges.js'
 import type { DiskReserve } from './reserve.js'
@@ -74,7 +73,7 @@ export class DiskGuard {
    * at once.
    */
   async awaitFreeSpace(task: DiskWriter['task'], signal: AbortSignal): Promise<void> {
-    const unwanted = anySignal([signal, this.#deps.closing])
+    const unwanted = AbortSignal.any([signal, this.#deps.closing])
     while (this.#blockedServices.get(task.service)?.program === programOf(task))
       await sleep(checkIntervalMs.low, undefined, { signal: unwanted })
     this.#blockedServices.delete(task.service)

@@ -10,7 +10,6 @@ import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { limitConcurrency } from '../../../../base/async/limit-concurrency.js'
 import { messageOf } from '../../../../base/errors.js'
 import { driverProblemOf, legacyDriverText } from '../../../../model/legacy-text/host.js'
@@ -139,7 +138,7 @@ export class HostChecker {
   #probe(options: { readonly queriesOutside: boolean }): Promise<NetworkProbeResult> {
     const overdue = new AbortController()
     const timer = setTimeout(() => overdue.abort(), probeMs)
-    return probeContainerNetwork(this.#deps, options, anySignal([this.#closing.signal, overdue.signal])).finally(() =>
+    return probeContainerNetwork(this.#deps, options, AbortSignal.any([this.#closing.signal, overdue.signal])).finally(() =>
       clearTimeout(timer),
     )
   }

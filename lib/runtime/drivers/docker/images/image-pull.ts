@@ -1,6 +1,5 @@
 /** Pulls one image and reports the progress. */
 
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { sumBy } from '../../../../base/values/sum.js'
 import { type Credentials, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
 import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
@@ -63,7 +62,7 @@ export async function pullImage(
     const events = eventsOf(engine, '/images/create', {
       query: { fromImage: `${registry}/${repository}`, tag: digest ?? tag, platform },
       headers: authHeader(registry, credentials),
-      signal: anySignal([signal, stalled.signal]),
+      signal: AbortSignal.any([signal, stalled.signal]),
     })
     for await (const event of events) {
       if (!progress.take(event)) continue

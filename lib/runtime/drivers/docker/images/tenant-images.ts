@@ -3,7 +3,6 @@
  * grants that access: it adds tags that are specific to the namespace, named by `scopedImage`.
  */
 
-import { anySignal } from '../../../../base/async/any-signal.js'
 import { type Credentials, dockerHub, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
 import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
 import type { Engine } from '../engine.js'
@@ -26,7 +25,7 @@ export async function pinForTenant(
   stop: AbortSignal,
 ): Promise<string> {
   const reference = parseImage(image)
-  const signal = anySignal([stop, AbortSignal.timeout(requestTimeoutMs)])
+  const signal = AbortSignal.any([stop, AbortSignal.timeout(requestTimeoutMs)])
   // A tenant's own registry could claim any digest, so it has to show the manifest. Docker Hub would count that as a pull.
   const access = reference.registry === dockerHub ? undefined : await accessOf(engine, reference.registry, credentials, signal)
   const { hashManifest } = await import('./registry-client.js')

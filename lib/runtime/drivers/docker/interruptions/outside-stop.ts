@@ -5,7 +5,6 @@
 import { constants } from 'node:os'
 import { addAbortSignal, type Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
-import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Engine } from '../engine.js'
 
 /** `killed`: it has had SIGKILL or a signal that asks it to exit. Other signals, as of `docker kill -s HUP`, do not count. */
@@ -40,7 +39,7 @@ export async function awaitOutsideStart(
 ): Promise<OutsideAction | undefined> {
   const over = new AbortController()
   const timer = setTimeout(() => over.abort(), restartWithinMs)
-  const signal = anySignal([stopping, over.signal])
+  const signal = AbortSignal.any([stopping, over.signal])
   const filters = JSON.stringify({ container: [Id], event: ['kill', 'die', 'stop', 'start'] })
   const exitSignals = ['TERM', 'INT', 'QUIT', (Config as { StopSignal?: string }).StopSignal || 'TERM'].map(signalNumber)
   let action: OutsideAction | undefined

@@ -4,7 +4,6 @@
  * The leader assigns the keys, and sends a retention list of what to keep for each service. No I/O.
  */
 
-import { type Deferred, deferred } from '../../../../base/async/deferred.js'
 import { type SetAsideContainer, setAsideReportedMax } from '../../../../model/nodes/set-aside.js'
 import type { ContainerRetention, RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
 import type { Assigned } from '../../driver.js'
@@ -21,7 +20,7 @@ export class ContainerLedger {
   /** By name, oldest first. */
   readonly #records = new Map<string, ContainerRecord>()
   /** The containers that a task has claimed, by name. Each promise resolves when the claim is released. */
-  readonly #claims = new Map<string, Deferred<void>>()
+  readonly #claims = new Map<string, PromiseWithResolvers<void>>()
   readonly #retentions = new Map<string, ContainerRetention>()
   #hasList = false
 
@@ -51,7 +50,7 @@ export class ContainerLedger {
   }
 
   claim(name: string): void {
-    this.#claims.set(name, deferred())
+    this.#claims.set(name, Promise.withResolvers<void>())
     this.change(name, { idle: undefined })
   }
 

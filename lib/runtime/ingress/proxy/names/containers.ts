@@ -2,7 +2,6 @@
  * The proxy's index of this node's containers, by task and by IP address. It identifies the container from which a DNS query or a
  * connection comes.
  */
-import { deferred } from '../../../../base/async/deferred.js'
 import type { NamedContainer, NetworkBridge } from '../../../drivers/container-names.js'
 
 export interface LocalContainer extends NamedContainer {
@@ -44,7 +43,7 @@ export class LocalContainers {
   waitFor(address: string): Promise<void> | undefined {
     const isSettled = (): boolean => this.#starting.size === 0 || this.#byAddress.has(address)
     if (isSettled()) return undefined
-    const { promise, resolve } = deferred()
+    const { promise, resolve } = Promise.withResolvers<void>()
     const timer = setTimeout(resolve, identifyMs).unref()
     const check = (): void => (isSettled() ? resolve() : undefined)
     this.#waiters.add(check)

@@ -5,7 +5,6 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { on, once } from 'node:events'
 import { connect, isIPv6, type Socket } from 'node:net'
-import { deferred } from '../../../../base/async/deferred.js'
 import type { HostPort } from '../../../../base/host-port.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
 import type { IngressCounters } from '../counters.js'
@@ -103,7 +102,7 @@ export class DnsServer {
 async function forward(query: Buffer, servers: readonly HostPort[], protocol: Protocol): Promise<Buffer | undefined> {
   const sendRequest = protocol === 'udp' ? queryUdp : queryTcp
   const over = new AbortController()
-  const answered = deferred<Buffer | undefined>()
+  const answered = Promise.withResolvers<Buffer | undefined>()
   const deadline = setTimeout(() => answered.resolve(undefined), forwardMs)
   let nextServerTimer: NodeJS.Timeout | undefined
   let [queried, failed] = [0, 0]

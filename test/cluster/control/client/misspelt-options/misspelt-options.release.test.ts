@@ -6,7 +6,6 @@
  */
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../../lib/base/logger.js'
 import { holders, type Subject, startSubjects } from './subjects.js'
@@ -94,7 +93,7 @@ async function messagesOf(name: string, { owner, key }: Subject, args: unknown[]
     await items?.return?.()
     await (result?.disk?.close() ?? result?.[Symbol.asyncDispose]?.())
   }
-  const late = deferred()
+  const late = Promise.withResolvers<void>()
   const timer = setTimeout(late.resolve, 20_000)
   const failure = await Promise.race([call(), late.promise]).then(() => [], messageOf)
   clearTimeout(timer)

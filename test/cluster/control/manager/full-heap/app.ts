@@ -80,7 +80,7 @@ const steps = {
   stallMs: async () => Math.round(stallMs),
   keys: () => untilRefused(500, (from) => all(times(500, (n) => peer.kv.put(`key/${n}`, 'v'.repeat(100), call), from))),
   async 'purge keys'() {
-    for (let keys = ['']; keys.length > 0; ) {
+    for (let keys = ['']; keys.length > 0;) {
       keys = []
       for await (const { key } of peer.kv.list('key/', { limit: 1_000, ...call })) keys.push(key)
       if (keys.length > 0)

@@ -2,7 +2,6 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { systemClock } from '../../../../../lib/base/system.js'
 import { Ticker } from '../../../../../lib/raft/runner/elections/ticker.js'
 
@@ -13,7 +12,7 @@ function blockEventLoop(ms: number): void {
 
 t.test('after a stall one tick passes, the others are counted as missed', async (t) => {
   let ticks = 0
-  const { promise, resolve } = deferred()
+  const { promise, resolve } = Promise.withResolvers<void>()
   const ticker = new Ticker(systemClock, 10, () => {
     ticks++
     if (ticks === 1) blockEventLoop(105)
@@ -37,7 +36,7 @@ t.test('what is in the sockets is read before a tick that came due meanwhile', a
   t.teardown(() => client.destroy())
   const [socket] = (await once(server, 'connection')) as [Socket]
   const order: string[] = []
-  const { promise, resolve } = deferred()
+  const { promise, resolve } = Promise.withResolvers<void>()
   const ticker = new Ticker(systemClock, 20, () => {
     order.push('tick')
     resolve()
@@ -54,7 +53,7 @@ t.test('what is in the sockets is read before a tick that came due meanwhile', a
 t.test('n ticks last at least n - 2 periods on a busy event loop, which leader leases rely on', async (t) => {
   const periodMs = 20
   const at: number[] = []
-  const { promise, resolve } = deferred()
+  const { promise, resolve } = Promise.withResolvers<void>()
   const ticker = new Ticker(systemClock, periodMs, () => {
     at.push(performance.now())
     // Stalls of every length, in timers before ours, in the poll phase and after it.

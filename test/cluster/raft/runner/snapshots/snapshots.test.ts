@@ -8,7 +8,6 @@
 import { mkdir, readdir, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { makeMessage } from '../../../../../lib/raft/core/index.js'
 import { decodeResponse, encodeOffer } from '../../../../../lib/raft/runner/snapshots/piece-codec.js'
 import type { PieceResponse } from '../../../../../lib/raft/runner/snapshots/piece-protocol.js'
@@ -57,7 +56,7 @@ function partials(cluster: Cluster, id: number): Promise<readonly string[]> {
 t.test('a snapshot of 32 MiB is transferred during writes, without an election', async (t) => {
   const { cluster, options, leader, behind } = await withOneBehind(t, 32 * MiB, { pace: 24 * MiB })
   const { term } = leader.runner.status()
-  const begun = deferred()
+  const begun = Promise.withResolvers<void>()
   cluster.onPiece = (piece) => {
     begun.resolve()
     return piece
@@ -135,7 +134,7 @@ t.test('lost and corrupted pieces are resent without restarting the transfer', a
 
 t.test('a receiver that was killed resumes from its partial file', async (t) => {
   const { cluster, options, behind, isBack } = await withOneBehind(t, 16 * MiB)
-  const half = deferred()
+  const half = Promise.withResolvers<void>()
   cluster.onPiece = (piece) => {
     if (piece[1] === 1 && piece.readDoubleLE(30) >= 10 * MiB) half.resolve()
     return piece
@@ -164,7 +163,7 @@ t.test('a deposed leader stops sending, and the next leader finishes the transfe
   const other = cluster.peers.find(({ id }) => id !== leader.id) as Peer
   await cluster.until(() => other.runner.status().appliedIndex === leader.runner.status().appliedIndex)
   await other.runner.snapshot()
-  const begun = deferred()
+  const begun = Promise.withResolvers<void>()
   cluster.onPiece = (piece) => {
     if (piece[1] === 1 && piece.readDoubleLE(30) >= 4 * MiB) begun.resolve()
     return piece
@@ -206,7 +205,7 @@ t.test(
     }
     const { cluster, options, leader, behind, isBack } = await withOneBehind(t, 6 * MiB, { diskOf: () => full })
     let offers = 0
-    const third = deferred()
+    const third = Promise.withResolvers<void>()
     cluster.onPiece = (piece) => {
       if (piece[1] === 0 && ++offers === 3) third.resolve()
       return piece

@@ -4,7 +4,7 @@
  */
 import { tmpdir } from 'node:os'
 import { Readable } from 'node:stream'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { plainTask } from '../../../../../lib/lab/testing/plain-task.js'
 import { networksOfClusterMax } from '../../../../../lib/model/traffic/network.js'
@@ -31,7 +31,7 @@ t.test('a log keeps its text and time however the engine and the network cut it'
     frame.writeUInt32BE(frame.length - 8, 4)
     return frame
   }
-  const property = fc.asyncProperty(fc.nat(12_000), fc.integer({ min: 50, max: 20_000 }), async (length, chunkBytes) => {
+  const property = fc.property(fc.nat(12_000), fc.integer({ min: 50, max: 20_000 }), async (length, chunkBytes) => {
     const text = '✓'.repeat(length)
     const sent = Buffer.concat(splitIntoChunks(Buffer.from(`${text}\n`), 16_384).map(framed))
     const lines = []

@@ -4,7 +4,7 @@
  * one task.
  */
 import { writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../../../lib/base/logger.js'
 import type { Assigned, Unit } from '../../../../../lib/runtime/drivers/driver.js'
@@ -276,11 +276,14 @@ t.test('one call of the metrics API measures all pods', async (t) => {
 t.test('quantities and both versions of cgroups are read', async (t) => {
   const isRead = (n: number) =>
     quantityOf(bytesQuantity(n * 512)) === n * 512 && Math.abs(quantityOf(cpuQuantity(n * 1e6)) - n / 1e3) < 1e-6
-  fc.assert(fc.property(fc.nat(), isRead), { seed: 1 })
+  await fc.assert(fc.property(fc.nat(), isRead), { seed: 1 })
   const isSane = (text: string) => Object.values(cgroupUsageOf(text)).every((metric) => metric >= 0)
-  fc.assert(fc.property(fc.string({ unit: fc.constantFrom('memory.current:', 'inactive_file ', '7', '-', '\n') }), isSane), {
-    seed: 1,
-  })
+  await fc.assert(
+    fc.property(fc.string({ unit: fc.constantFrom('memory.current:', 'inactive_file ', '7', '-', '\n') }), isSane),
+    {
+      seed: 1,
+    },
+  )
   for (const text of [
     'cpu.stat:usage_usec 1500000\nmemory.current:900\nmemory.stat:inactive_file 200\n',
     'cpuacct.usage:1500000000\nmemory.usage_in_bytes:900\nmemory.stat:inactive_file 1\nmemory.stat:total_inactive_file 200\n',

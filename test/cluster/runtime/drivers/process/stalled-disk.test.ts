@@ -5,7 +5,6 @@
 import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { DiskWaits } from '../../../../../lib/runtime/drivers/disk-waits.js'
 import { processDriver } from '../../../../../lib/runtime/drivers/index.js'
 import { assigned } from '../task.js'
@@ -15,7 +14,7 @@ t.test('a process reports its exit although its cleanup waits for the disk', asy
   const driver = processDriver({ dir: t.testdir() })
   const unit = await driver.prepare(assigned({ command: ['sleep', '60'] }), signal)
   await unit.start(signal, () => {})
-  const [{ rm }, repaired] = [fs, deferred()]
+  const [{ rm }, repaired] = [fs, Promise.withResolvers<void>()]
   fs.rm = (...args) => repaired.promise.then(() => rm(...args))
   syncBuiltinESMExports()
   const stopped = unit.stop(1_000)
@@ -32,7 +31,7 @@ t.test('a process can be stopped while its start waits for the disk', async (t) 
   const { signal } = new AbortController()
   const driver = processDriver({ dir: t.testdir() })
   const unit = await driver.prepare(assigned({ command: ['sleep', '60'] }), signal)
-  const [{ writeFile }, hangs, repaired] = [fs, deferred(), deferred()]
+  const [{ writeFile }, hangs, repaired] = [fs, Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   fs.writeFile = (...args) => {
     hangs.resolve()
     return repaired.promise.then(() => writeFile(...args))
@@ -52,7 +51,7 @@ t.test('a process can be stopped while its start waits for the disk', async (t) 
 })
 
 t.test('disk operations are awaited again once the disk recovers', async (t) => {
-  const [disk, work] = [new DiskWaits(), deferred<string>()]
+  const [disk, work] = [new DiskWaits(), Promise.withResolvers<string>()]
   disk.setStalled(true)
   t.equal(await disk.unlessStalled(work.promise), undefined)
   t.equal(await disk.unlessStalled(Promise.resolve('ready')), 'ready')

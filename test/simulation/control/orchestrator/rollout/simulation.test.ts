@@ -10,7 +10,7 @@
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../../lib/base/random.js'
 import { presentService } from '../../../../../lib/control/manager/api/present/present.js'
@@ -269,7 +269,7 @@ class Simulation {
   }
 
   #run(ms: number): void {
-    for (const endMs = this.#nowMs + ms; ; ) {
+    for (const endMs = this.#nowMs + ms; ;) {
       const wakeAtMs = this.#plan()
       const reports = this.#tasks.flatMap((task) => {
         const report = nextReport(this.managers.tables, task)
@@ -418,7 +418,7 @@ t.test(
   'whatever happens, only what ran is called good, budget and surge hold, planning is calm, and every rollout ends',
   { timeout: 600_000 },
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(scenarios, (scenario) => void new Simulation(scenario, () => 'never').play()),
       runs(40),
     )
@@ -431,7 +431,7 @@ t.test(
   { timeout: 600_000 },
   async (t) => {
     const property = fc.property(canaryScenarios, (scenario) => void new Simulation(scenario, () => 'never').play())
-    t.doesNotThrow(() => fc.assert(property, runs(25)))
+    await t.resolves(fc.assert(property, runs(25)))
   },
 )
 
@@ -445,6 +445,6 @@ t.test('leader changes at any moment neither reset nor repeat a step', { timeout
     const loss = (): Loss => (['unsent', 'uncommitted'] as const)[Math.floor(random() * 12)] ?? 'never'
     assert.deepEqual(outcomeOf(new Simulation(scenario, loss).play()), outcomeOf(new Simulation(scenario, () => 'never').play()))
   })
-  fc.assert(property, runs(16))
+  await fc.assert(property, runs(16))
   t.pass()
 })

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 import { EventEmitter, once } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../../lib/base/errors.js'
 import { headName } from '../../../../../lib/features/backup/off-site/layout.js'
@@ -76,7 +76,7 @@ t.test('a missing, changed, truncated, swapped or foreign object is reported, wi
     foreign: (_: Buffer, _at: number, name: string) => full.objects.get(name.replace(newer, older)),
   }
   const cases = [fc.constantFrom(...keys), fc.constantFrom(...Object.values(corruptions)), fc.nat(1_000)] as const
-  const property = fc.asyncProperty(...cases, async (name, harm, at) => {
+  const property = fc.property(...cases, async (name, harm, at) => {
     const target = memoryTarget(new Map(full.objects))
     const harmed = harm(target.objects.get(name) as Buffer, at, name)
     fc.pre(harmed !== undefined || !name.includes('manifest'))

@@ -9,7 +9,6 @@
  */
 import { rejects } from 'node:assert'
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import type { UnaryMethod } from '../../../../../lib/protocol/contract/control.js'
 import type { Stacks } from '../../../../../lib/protocol/contract/stacks.js'
 import { type DeploySite, fileOf, onSite } from './site.js'
@@ -22,7 +21,7 @@ function deployPausedAt(site: DeploySite, at: UnaryMethod, file: ReturnType<type
 }
 
 async function pausedAt<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) => Promise<T>) {
-  const [reached, go] = [deferred(), deferred()]
+  const [reached, go] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const { stacks } = site.client(async (method) => {
     if (method !== at) return
     reached.resolve()

@@ -3,7 +3,6 @@
  * clients. The deploy that began last must succeed, unless it has a bad version, and the stack must then match its file.
  */
 import { deepStrictEqual, ok } from 'node:assert'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../lib/base/errors.js'
 import { randomBelow } from '../../../../../lib/base/random.js'
 import { isOvertaken } from '../../../../../lib/features/stacks/run/place-in-line.js'
@@ -70,7 +69,7 @@ function randomlyEdited({ time: { random } }: DeploySite, was: Versions): Versio
  */
 function start(site: DeploySite, name: string, versions: Versions, { isLast, confirms }: DeployOptions) {
   const { random } = site.time
-  const [begun, killed] = [deferred(), deferred<Ending>()]
+  const [begun, killed] = [Promise.withResolvers<void>(), Promise.withResolvers<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
   let writesLeft = !isLast && random() < 0.3 ? 2 + randomBelow(random, 8) : Infinity
   // The arguments are a hook before each RPC, and one after it.

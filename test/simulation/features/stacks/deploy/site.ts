@@ -4,7 +4,6 @@
  */
 import '../../../../../lib/features/images/index.js'
 import { createHash } from 'node:crypto'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../../../lib/base/errors.js'
 import { pause } from '../../../../../lib/base/pause.js'
 import { seededRandom } from '../../../../../lib/base/random.js'
@@ -32,7 +31,7 @@ export class DeploySite extends Site {
   /** The digest that the next fake build reports. */
   builtDigest = `sha256:${createHash('sha256').digest('hex')}`
   /** Resolves with the first unexpected error inside the simulation, which fails the test. */
-  readonly escaped = deferred<unknown>()
+  readonly escaped = Promise.withResolvers<unknown>()
   readonly checker: SiteObserver = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
 
   programOf({ serviceName = '', spec }: Assigned): Program {

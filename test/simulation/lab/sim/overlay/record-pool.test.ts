@@ -2,7 +2,7 @@
  * Tests `RecordPool`, which saves memory in the SWIM simulator by letting all simulated members share one object for equal
  * membership records.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../../../lib/base/ids.js'
 import type { Accusation, MemberProfile, MemberRecord, SwimEvent } from '../../../../../lib/overlay/swim/index.js'
@@ -26,7 +26,7 @@ const record: fc.Arbitrary<MemberRecord> = fc.record({
 })
 
 t.test('the pool returns an equal record, and the same object for a copy', async (t) => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 40 }), (records) => {
         const pool = new RecordPool(4)

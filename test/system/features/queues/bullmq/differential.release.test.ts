@@ -5,7 +5,6 @@
  */
 import t from 'tap'
 import { hasRedis, startRedis } from '../../../../../bench/apps/redis.js'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../../../lib/base/random.js'
 import { eventually, startPeer } from '../../../../cluster/support.js'
 import { page } from '../../../../support/documents.js'
@@ -205,7 +204,7 @@ const differences: Record<string, Difference> = {
 }
 
 async function playDifference(open: Open, difference: Difference): Promise<unknown> {
-  const [ran, over] = [[] as unknown[], deferred()]
+  const [ran, over] = [[] as unknown[], Promise.withResolvers<void>()]
   const onAttempt: Settings['onAttempt'] = ({ value }) => {
     ran.push(value)
     return value === 'hangs' && over.promise

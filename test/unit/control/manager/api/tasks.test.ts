@@ -28,7 +28,7 @@ const inOrder = [`${apple}.1.2`, `${apple}.1.1`, `${apple}.2.1`, `${mango}.1.1`,
 
 function pages(view: StoreView, filter: Parameters<typeof pageOfTasks>[1], size: number): string[] {
   const ids: string[] = []
-  for (let after: string | undefined = ''; after !== undefined; ) {
+  for (let after: string | undefined = ''; after !== undefined;) {
     const { tasks, next } = pageOfTasks(view, filter, after, size)
     ids.push(...tasks.map(taskId))
     after = next

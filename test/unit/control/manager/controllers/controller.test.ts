@@ -4,7 +4,6 @@
  * (`restMs`), and may `spawn` background jobs. `health.lastingError` is set once failures have lasted 30 s.
  */
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../../lib/base/logger.js'
 import { type ControllerSpec, controllerLoop } from '../../../../../lib/control/manager/controllers/controller.js'
@@ -84,7 +83,7 @@ t.test('a change shortens againMs, but not restMs', async (t) => {
 })
 
 t.test('changes during a round cause one more, after its end', async (t) => {
-  const [{ start, change, pass, rounds }, end] = [setUp(), deferred()]
+  const [{ start, change, pass, rounds }, end] = [setUp(), Promise.withResolvers<void>()]
   start({ round: () => end.promise })
   await change('node')
   await change('node')
@@ -95,7 +94,7 @@ t.test('changes during a round cause one more, after its end', async (t) => {
 })
 
 t.test('only one job runs per key, and stop waits for it and leaves no timer or listener', async (t) => {
-  const [{ start, pass, clock, listeners }, end] = [setUp(), deferred()]
+  const [{ start, pass, clock, listeners }, end] = [setUp(), Promise.withResolvers<void>()]
   const log: string[] = []
   const loop = start({
     round({ spawn, signal }) {

@@ -3,7 +3,6 @@
  * when it loses leadership. In `log`, `+a4` and `-a4` are the start and stop of controller `a` in Raft term 4.
  */
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { type Controller, LeadershipRunner } from '../../../../../lib/control/manager/controllers/leadership.js'
 
 /** Controllers that record their starts and stops. Stopping waits for `release`. */
@@ -34,7 +33,7 @@ t.test('controllers start in order when a term begins, and stop in reverse order
 
 t.test('the controllers of one term have stopped before those of the next start', async (t) => {
   const log: string[] = []
-  const release = deferred()
+  const release = Promise.withResolvers<void>()
   const leadership = new LeadershipRunner(recorded(log, release.promise), noError)
   leadership.gained(4)
   while (log.length < 2) await Promise.resolve()

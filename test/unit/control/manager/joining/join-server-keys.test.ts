@@ -5,7 +5,6 @@
  */
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../../../lib/base/random.js'
 import { JoinServer } from '../../../../../lib/control/manager/joining/join-server.js'
 import { TestAuthority } from '../../../../../lib/lab/testing/test-authority.js'
@@ -247,8 +246,8 @@ t.test(
 t.test('a join succeeds if it is retried while the first request is still committing', async (t) => {
   const { harness } = await setUp()
   const { cluster, access, dataKey } = authority
-  const begun = deferred()
-  const committed = deferred()
+  const begun = Promise.withResolvers<void>()
+  const committed = Promise.withResolvers<void>()
   const slow = {
     view: () => harness.store.view(),
     submit: async (...args: Parameters<Store['submit']>) => {

@@ -1,6 +1,5 @@
 /** Tests `handOver`, with which a leader that is shutting down transfers its leadership to another manager. */
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../../lib/base/logger.js'
 import { type DepartureDeps, handOver } from '../../../../../lib/control/manager/members/departure.js'
 
@@ -31,7 +30,7 @@ function leader() {
       }),
       transferLeadership: (to: number) => {
         tried.push(to)
-        return deferred().promise
+        return Promise.withResolvers<void>().promise
       },
     },
     links: { nodeOf: (id: number) => names[id - 1] },

@@ -3,7 +3,6 @@
  * type and a Raft id: `r3` removes member 3.
  */
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../lib/base/errors.js'
 import { roleController } from '../../../../../lib/control/manager/members/role-controller.js'
 import type { ChangeListener } from '../../../../../lib/protocol/store/index.js'
@@ -31,7 +30,7 @@ class SharedCluster {
   lead(self: number, onChange: (change: ConfChange, o?: WaitOptions) => Promise<ConfState> = (change) => this.#change(change)) {
     const clock = fakeClock()
     let change = (): void => undefined
-    const settled = deferred()
+    const settled = Promise.withResolvers<void>()
     const nodes = () => this.wanted.map((raftId) => ({ id: `n${raftId}`, role: 'manager', raftId }))
     const progress = () => new Map(this.conf.voters.map((id) => [id, { match: 10, recentActive: true }]))
     const deps = {
@@ -97,8 +96,8 @@ for (const outcome of ['lost before', 'lost after'] as const) {
 
 t.test('a slow removal is proposed once and recorded as soon as it commits', async (t) => {
   const clock = fakeClock()
-  const committed = deferred()
-  const released = deferred()
+  const committed = Promise.withResolvers<void>()
+  const released = Promise.withResolvers<void>()
   const requests: string[] = []
   let conf: ConfState = { voters: [1, 2], votersOutgoing: [], learners: [3], learnersNext: [], autoLeave: false }
   const nodes = () =>
@@ -115,7 +114,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
       changeConf: async (change: ConfChange, { deadlineMs = 5_000, signal }: WaitOptions = {}) => {
         requests.push(change.changes.map(({ type, nodeId }) => `${type}${nodeId}`).join(' '))
         const unknown = new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'the caller no longer waits', { requestId: '' })
-        const late = deferred()
+        const late = Promise.withResolvers<void>()
         if (deadlineMs < Number.POSITIVE_INFINITY) clock.after(deadlineMs, () => late.reject(unknown))
         signal?.addEventListener('abort', () => late.reject(unknown))
         await Promise.race([committed.promise, late.promise])
@@ -143,7 +142,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
 
 t.test('stopping the controller ends its wait for a pending removal', async (t) => {
   const shared = new SharedCluster([1, 2, 3], [1, 2])
-  const waits = deferred<AbortSignal | undefined>()
+  const waits = Promise.withResolvers<AbortSignal | undefined>()
   const { controller } = shared.lead(1, (_change, { signal } = {}) => {
     waits.resolve(signal)
     return new Promise((_, reject) => signal?.addEventListener('abort', () => reject(new Error('stopped'))))

@@ -3,7 +3,7 @@
  * `*` is a vote, and the letter is the state: `r` runs, `n` is a newcomer, `s` is stopping, and `a` is absent. A capital letter has
  * no directory. Manager 1 leads, unless another is marked with `!`.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   type Candidate,
@@ -111,7 +111,7 @@ t.test('from any start with a quorum, every step keeps it, and the plan ends at 
   const rule = fc.constantFrom<VotingRule>('auto', 'auto', 'all', 1, 3, 4)
   const hasQuorum = ({ voters, managers }: Electorate): boolean =>
     managers.filter(({ raftId, state }) => state !== 'absent' && voters.includes(raftId)).length * 2 > voters.length
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('r*', 's*'), fc.array(word, { maxLength: 8 }), rule, (first, rest, rule) => {
       const start = parse([first, ...rest].join(' '), rule)
       fc.pre(hasQuorum(start.view))

@@ -2,7 +2,7 @@
  * Tests that commands which are encrypted (sealed) as one batch behave as if each had been encrypted alone. Each command still
  * has its own Raft entry, and the entries after the first are continuations that cannot be decrypted (opened) without it.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../../lib/base/random.js'
 import { encode } from '../../../../../lib/base/wire/codec.js'
@@ -32,7 +32,7 @@ t.test('each entry decrypts to its own command, wherever new leaders truncate th
       return isFree && leader.sealBatch(commands).slice(0, retained).every(opens)
     })
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })
 
 t.test('a damaged batch, and a continuation that does not follow its batch, are refused', async (t) => {

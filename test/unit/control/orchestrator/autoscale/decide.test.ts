@@ -6,7 +6,7 @@
  * To "sleep" is to scale to zero, and `maySleep` says whether the last decision allowed that. A new version's trial period is the
  * time for which it must run before it counts as good.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   recommendReplicas,
@@ -202,6 +202,6 @@ t.test(
         })
       },
     )
-    t.doesNotThrow(() => fc.assert(property, { numRuns: 100 }))
+    await t.resolves(fc.assert(property, { numRuns: 100 }))
   },
 )

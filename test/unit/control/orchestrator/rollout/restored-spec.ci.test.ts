@@ -9,7 +9,7 @@
  */
 
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { releaseLevel } from '../../../../../lib/base/version.js'
 import { decode, encode } from '../../../../../lib/base/wire/codec.js'
@@ -235,5 +235,5 @@ t.test('a rollback restores the version, plus every later write that created no 
       play(sim, fieldsOf(now))
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 100 })
+  await fc.assert(property, { seed: 1, numRuns: 100 })
 })

@@ -5,7 +5,7 @@
  * Retention keeps the `last` newest backups, and the newest of each of `daily` days and `weekly` weeks. Only a complete backup
  * can displace a complete one. Incomplete backups are kept only if they are newer than every complete one.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { retentionOf } from '../../../../../lib/features/backup/off-site/forecast.js'
 import { keyOf, type ListedBackup, runName, runsIn } from '../../../../../lib/features/backup/off-site/layout.js'
@@ -105,7 +105,7 @@ t.test('the retention invariants hold for any set of backups', async (t) => {
     const broken = Object.entries(invariants).filter(([, holds]) => !holds)
     if (broken.length > 0) throw new Error(broken.join())
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
 })
 
 t.test('a listing ignores any other key', async (t) => {
@@ -114,7 +114,7 @@ t.test('a listing ignores any other key', async (t) => {
     fc.oneof(fc.string(), near),
     (key) => runsIn([{ key, sizeBytes: 0, modifiedAtMs: 0 }]).length === 0,
   )
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })
 
 t.test('a removal deletes the manifest first', async (t) => {

@@ -3,7 +3,7 @@
  * which must never appear in an error.
  */
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../../lib/base/errors.js'
 import { resolveTarget } from '../../../../../lib/features/backup/off-site/open-target.js'
@@ -50,7 +50,7 @@ t.test('an invalid target is rejected without echoing it in the error', async (t
       return isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
 t.test(
@@ -90,7 +90,7 @@ t.test('a page of an S3 listing is parsed completely or not at all', async (t) =
     parseS3Error(Buffer.from(`<Error><Code>${text}</Code></Error>`))
     return (parseListPage(changed)?.objects ?? []).every(({ sizeBytes }) => Number.isSafeInteger(sizeBytes))
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })
 
 t.test("an error's code is found although its body is not strict XML", async (t) => {

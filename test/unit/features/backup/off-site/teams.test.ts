@@ -6,7 +6,6 @@
 import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../lib/base/errors.js'
 import { lanesOf } from '../../../../../lib/features/backup/off-site/lanes.js'
 import { objectBytes } from '../../../../../lib/features/backup/off-site/manifest.js'
@@ -33,7 +32,11 @@ t.test("each namespace's commands get a lane, unless there is only one namespace
 })
 
 t.test('a command that stalls halfway holds up no other namespace, and every archive stays whole', async (t) => {
-  const [target, large, others] = [memoryTarget(), randomBytes(objectBytes + 2_000_000), [deferred(), deferred()]]
+  const [target, large, others] = [
+    memoryTarget(),
+    randomBytes(objectBytes + 2_000_000),
+    [Promise.withResolvers<void>(), Promise.withResolvers<void>()],
+  ]
   async function* stalling(): AsyncGenerator<GroupItem> {
     const items = [...groupOf('blog/db', large)]
     yield* items.slice(0, -3)

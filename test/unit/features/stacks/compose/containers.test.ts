@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of stack files
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { loadStack, loadStackText, parseStack } from '../../../../../lib/features/stacks/compose/index.js'
 import { inStartOrder } from '../../../../../lib/features/stacks/compose/service/relations.js'
@@ -216,7 +216,7 @@ t.test('no value of a key makes the reader throw', async () => {
   const keys = 'build ports volumes tmpfs ulimits extra_hosts devices healthcheck depends_on links networks deploy secrets'
   const key = fc.constantFrom('type', 'source', 'target', 'test', 'mode', 'published', 'soft', 'web', '__proto__')
   const value = fc.anything({ key, maxDepth: 2, values: [fc.constantFrom(null, '', ':', 'web', '/a', 'bind', 0, -1, true)] })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...keys.split(' ')),
       value,

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of stack files are what is tested here
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../../lib/base/errors.js'
 import { loadStack } from '../../../../../lib/features/stacks/compose/index.js'
@@ -249,7 +249,7 @@ t.test('whatever the files hold, only an error with file and line is thrown', as
   const text = fc.array(piece, { maxLength: 12 }).map((pieces) => Buffer.from(pieces.join('')))
   const bytes = fc.oneof(text, text, fc.uint8Array({ maxLength: 20 }))
   await fc.assert(
-    fc.asyncProperty(bytes, bytes, async (first, other) => {
+    fc.property(bytes, bytes, async (first, other) => {
       const read = async (file: string): Promise<Uint8Array> => (file === '/s/a.yml' ? first : other)
       try {
         await loadStack('/s/a.yml', { stack: 's', read })

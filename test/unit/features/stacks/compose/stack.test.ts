@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of stack files are what is tested here
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Note, parseStack } from '../../../../../lib/features/stacks/compose/index.js'
 
@@ -423,7 +423,7 @@ t.test('exponentially nested aliases are parsed quickly and reported once', (t) 
   t.end()
 })
 
-t.test('no text makes the reader throw', (t) => {
+t.test('no text makes the reader throw', async (t) => {
   const piece = fc.constantFrom(
     'services',
     ':',
@@ -448,11 +448,12 @@ t.test('no text makes the reader throw', (t) => {
     'deploy',
     '1',
   )
-  fc.assert(
-    fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => Array.isArray(problemsOf(pieces.join('')))),
-    { numRuns: 500 },
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => Array.isArray(problemsOf(pieces.join('')))),
+      { numRuns: 500 },
+    ),
   )
-  t.end()
 })
 
 t.test('restart: "no" is honoured for a process whose completion another service waits for', async (t) => {

@@ -1,5 +1,5 @@
 /** Tests how durations and memory sizes in Compose files are parsed, and the "did you mean" suggestions for misspelt keys. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { meantWord } from '../../../../../lib/features/stacks/compose/fields.js'
 import { parseDurationMs } from '../../../../../lib/features/stacks/compose/values/duration.js'
@@ -30,18 +30,19 @@ t.test('durations accept every unit, and need one unless they are 0', (t) => {
   t.end()
 })
 
-t.test('a duration written out part by part is the sum of its parts', (t) => {
+t.test('a duration written out part by part is the sum of its parts', async (t) => {
   const part = fc.nat({ max: 10_000 })
-  fc.assert(
-    fc.property(
-      part,
-      part,
-      part,
-      part,
-      (h, m, s, ms) => parseDurationMs(`${h}h${m}m${s}s${ms}ms`) === ((h * 60 + m) * 60 + s) * 1000 + ms,
+  await t.resolves(
+    fc.assert(
+      fc.property(
+        part,
+        part,
+        part,
+        part,
+        (h, m, s, ms) => parseDurationMs(`${h}h${m}m${s}s${ms}ms`) === ((h * 60 + m) * 60 + s) * 1000 + ms,
+      ),
     ),
   )
-  t.end()
 })
 
 t.test('amounts of memory are powers of 1,024 in every spelling', (t) => {

@@ -1,5 +1,5 @@
 /** Tests the CLI's output helpers: table layout, colours, display width, truncation and units. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { formatMemory } from '../../../../../lib/base/text/size-text.js'
 import {
@@ -80,14 +80,15 @@ t.test('width counts columns, not code units', (t) => {
   t.end()
 })
 
-t.test('truncated text fits the width, and text that already fits is unchanged', (t) => {
-  fc.assert(
-    fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, columnsMax) => {
-      const short = truncateToWidth(text, columnsMax)
-      return widthOf(short) <= columnsMax && (widthOf(text) > columnsMax || short === text)
-    }),
+t.test('truncated text fits the width, and text that already fits is unchanged', async (t) => {
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, columnsMax) => {
+        const short = truncateToWidth(text, columnsMax)
+        return widthOf(short) <= columnsMax && (widthOf(text) > columnsMax || short === text)
+      }),
+    ),
   )
-  t.end()
 })
 
 t.test('ages and amounts are given in their largest unit', (t) => {

@@ -1,5 +1,5 @@
 /** Tests `SortedTable`, a map that iterates in key order, by comparing it with a plain `Map` as the model. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SortedTable } from '../../../../../lib/protocol/store/collections/sorted-table.js'
 
@@ -19,36 +19,41 @@ function assertMatchesModel(table: SortedTable<number>, model: Model, prefix: st
   if (problems.includes(true)) throw new Error(`differs: ${problems.join()}`)
 }
 
-t.test('the table equals a sorted map after any changes, across many chunks', (t) => {
+t.test('the table equals a sorted map after any changes, across many chunks', async (t) => {
   const key = fc.oneof(
     fc.integer({ min: 0, max: 5_000 }).map((n) => n.toString(36)),
     fc.string({ maxLength: 3 }),
   )
   const change = fc.tuple(fc.constantFrom('set', 'set', 'set', 'delete', 'empty a range'), key, fc.nat())
-  fc.assert(
-    fc.property(fc.array(change, { minLength: 1, maxLength: 300 }), key, key, fc.nat(4_000), (changes, prefix, after, size) => {
-      const table = new SortedTable<number>()
-      const model: Model = new Map()
-      const set = (name: string, item: number): void => {
-        table.set(name, item)
-        model.set(name, item)
-      }
-      // Mix sequential and random keys.
-      for (let at = 0; at < size; at++) set(((at * (size % 2 === 0 ? 1 : 1_231)) % 5_003).toString(36), at)
-      for (const [what, name, item] of changes) {
-        if (what === 'set') set(name, item)
-        const gone =
-          what === 'delete' ? [name] : what === 'set' ? [] : [...model.keys()].filter((each) => each.startsWith(name.slice(0, 1)))
-        for (const each of gone) {
-          table.delete(each)
-          model.delete(each)
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(change, { minLength: 1, maxLength: 300 }), key, key, fc.nat(4_000), (changes, prefix, after, size) => {
+        const table = new SortedTable<number>()
+        const model: Model = new Map()
+        const set = (name: string, item: number): void => {
+          table.set(name, item)
+          model.set(name, item)
         }
-      }
-      assertMatchesModel(table, model, prefix.slice(0, 1), after)
-    }),
-    { numRuns: 60 },
+        // Mix sequential and random keys.
+        for (let at = 0; at < size; at++) set(((at * (size % 2 === 0 ? 1 : 1_231)) % 5_003).toString(36), at)
+        for (const [what, name, item] of changes) {
+          if (what === 'set') set(name, item)
+          const gone =
+            what === 'delete'
+              ? [name]
+              : what === 'set'
+                ? []
+                : [...model.keys()].filter((each) => each.startsWith(name.slice(0, 1)))
+          for (const each of gone) {
+            table.delete(each)
+            model.delete(each)
+          }
+        }
+        assertMatchesModel(table, model, prefix.slice(0, 1), after)
+      }),
+      { numRuns: 60 },
+    ),
   )
-  t.end()
 })
 
 t.test('an iterator does not see changes made after its creation', (t) => {

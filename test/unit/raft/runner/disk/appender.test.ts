@@ -4,7 +4,6 @@
  * `FaultyDisk` is an in-memory file system that can inject errors.
  */
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../../../lib/lab/testing/index.js'
 import {
   APPEND_THREAD,
@@ -40,7 +39,7 @@ async function setUp(t: Test) {
   const storage = new MemoryStorage()
   // Returned as `log`: the names of the writes whose responses were released, and the restores, marks and failures, in order.
   const events: string[] = []
-  const cycle = { next: deferred() }
+  const cycle = { next: Promise.withResolvers<void>() }
   const restoring = { gate: { promise: Promise.resolve() } }
   const appender = new Appender(disk, storage, { term: 0, vote: 0, commit: 0 }, new ManualClock(), {
     respond: (responses) => events.push(...responses.map(({ index }) => `${index}`)),
@@ -60,7 +59,7 @@ async function setUp(t: Test) {
   // Waits until the appender next wakes its runner, as it does after a batch or a failure.
   const done = async () => {
     await cycle.next.promise
-    cycle.next = deferred()
+    cycle.next = Promise.withResolvers<void>()
   }
   return { files, disk, storage, appender, log: events, done, restoring }
 }
@@ -165,7 +164,7 @@ t.test('after a failed sync nothing more is answered', async (t) => {
 
 t.test('during a slow restore, writes continue and votes are sent, but other responses wait', async (t) => {
   const { files, disk, storage, appender, log, restoring } = await setUp(t)
-  const restored = deferred()
+  const restored = Promise.withResolvers<void>()
   restoring.gate = restored
   const snapshot = { index: 9, term: 1, confState: voters(1, 2), data: new Uint8Array() }
   await disk.saveSnapshot(snapshot, [Buffer.from('state')])

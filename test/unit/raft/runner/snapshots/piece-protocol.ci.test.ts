@@ -3,7 +3,7 @@
  * receiver responds with `want` and the next offset, `again` to have a piece resent, `done` or `refused`. A lost message or a
  * refusal is a setback, and starts a new round.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   decodeRequest,
@@ -60,9 +60,9 @@ const linkFaults = fc.array(
   { maxLength: 200 },
 )
 
-t.test('after any link faults the file arrives intact, once the link works', (t) => {
+t.test('after any link faults the file arrives intact, once the link works', async (t) => {
   let again = 0
-  fc.assert(
+  await fc.assert(
     fc.property(linkFaults, fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 4 }), (plan, pieceBytes, window) => {
       const content = Uint8Array.from({ length: digest.sizeBytes }, (_, i) => (i * 7) % 251)
       // `window` is the number of pieces that may be in flight. `sender.broken(round)` reports a lost message.
@@ -103,7 +103,6 @@ t.test('after any link faults the file arrives intact, once the link works', (t)
     { numRuns: 2000 },
   )
   t.ok(again > 100, 'pieces were asked for again')
-  t.end()
 })
 
 t.test('a sender resumes at the receiver’s offset, and skips what the receiver has', (t) => {
@@ -195,7 +194,7 @@ t.test('requests and answers are read as they were written, and any flipped bit 
   t.end()
 })
 
-t.test('random bytes either decode as a request or response, or are refused with an error code', (t) => {
+t.test('random bytes either decode as a request or response, or are refused with an error code', async (t) => {
   let rejected = 0
   const read = (action: () => unknown): void => {
     try {
@@ -205,7 +204,7 @@ t.test('random bytes either decode as a request or response, or are refused with
       rejected++
     }
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.boolean(), (bytes, isPlausible) => {
       // Byte 0 is the format version. With the right one, decoding gets past the version check.
       if (isPlausible) bytes[0] = 1
@@ -215,5 +214,4 @@ t.test('random bytes either decode as a request or response, or are refused with
     { numRuns: 5000 },
   )
   t.ok(rejected > 1000)
-  t.end()
 })

@@ -1,5 +1,5 @@
 /** Tests how outgoing Raft messages are merged: consecutive appends become one, and a newer acknowledgement replaces older ones. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../../lib/base/random.js'
 import {
@@ -129,7 +129,7 @@ function follower() {
 
 t.test('a follower ends in the same state with the messages of a leader merged or one by one', async (t) => {
   const message = fc.record({ count: fc.nat(3), commits: fc.boolean(), lost: fc.boolean() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { minLength: 1, maxLength: 30 }), (steps) => {
       const sent: Message[] = []
       let [last, commit] = [1, 1]

@@ -2,7 +2,7 @@
  * Tests the wire format of Raft messages. A frame consists of a header with the format version and cluster id, and a MessagePack
  * list of messages. The arguments of `makeMessage` are type, from, to and term.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../../lib/base/errors.js'
 import { encode } from '../../../../../lib/base/wire/index.js'
@@ -63,7 +63,7 @@ const read = fc
 const messages: fc.Arbitrary<Message[]> = fc.array(fc.oneof(plain, append, snapshot, read), { maxLength: 8 })
 
 t.test('what is encoded is decoded the same', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(messages, (list) => {
       const [found, expected] = [decodeFrame(head, encodeFrame(head, list)), list].map((one) => JSON.stringify(one))
       if (found !== expected) throw new Error(`found ${found}`)
@@ -74,7 +74,7 @@ t.test('what is encoded is decoded the same', async () => {
 
 t.test('a corrupted frame is either refused or decoded to well-formed messages', async (t) => {
   let [rejected, read] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(
       messages,
       fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 6 }),

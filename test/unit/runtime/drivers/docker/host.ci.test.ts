@@ -2,7 +2,7 @@
  * Tests how the Docker driver reads a host's firewall and DNS settings, using sample text. A suspect is an nftables chain that
  * may drop skein's traffic, and a remedy is the shell command that is suggested to the user.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { findHosts } from '../../../../../lib/features/problems/doctor/hosts.js'
 import { findSuspects, forwardRemedy, inputRemedy } from '../../../../../lib/runtime/drivers/docker/host/nftables.js'
@@ -35,7 +35,7 @@ t.test('a damaged list of rules never puts shell syntax into a command', async (
   const property = fc.property(fc.nat(ruleset.length), fc.string(), (at, text) =>
     findSuspects(ruleset.slice(0, at) + text + ruleset.slice(at), 'input').chains.every((chain) => /^[-\w. ]+$/.test(chain)),
   )
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })
 
 t.test('containers get the DNS servers behind systemd-resolved, and the node forwards to loopback servers', async (t) => {

@@ -16,7 +16,7 @@ const clients = new WeakMap<Duplex, { readonly client: Client; readonly filter: 
 export const sendWithUndici: UpstreamSender = (connection, { method, path, headers, downstream }, receiver) => {
   const handler = new Handler(connection, receiver)
   const { client, filter } = clients.get(connection) ?? clientOn(connection)
-  // Without a size, Node 26 returns only the first chunk.
+  // Without a size, `read` returns only the first chunk.
   const body = (downstream.body?.read(downstream.body.readableLength) ?? null) as Buffer | null
   downstream.body?.resume()
   filter.expect(() => receiver.onInterim(100, 'Continue', []))
@@ -41,6 +41,8 @@ function clientOn(connection: Duplex) {
     headersTimeout: 0,
     bodyTimeout: 0,
     keepAliveTimeoutThreshold: 500,
+    // An environment variable could turn on this parser, which is not bundled.
+    useMilo: false,
   })
   const [filter, push] = [new ContinueFilter(), connection.push.bind(connection)]
   connection.push = (chunk: Buffer | null) => push(chunk && filter.pass(chunk))
@@ -60,41 +62,40 @@ class Handler implements Dispatcher.DispatchHandler, UpstreamRequest {
     this.#receiver = receiver
   }
 
-  onConnect(): void {}
+  onRequestStart(): void {}
 
-  onHeaders(status: number, raw: Buffer[], resume: () => void, text: string): boolean {
-    const headers = raw.map(latin1)
+  onResponseStart(controller: Dispatcher.DispatchController, status: number, _parsed: unknown, text = ''): void {
+    const headers = (controller.rawHeaders as Buffer[]).map(latin1)
     // undici has decoded the reason as UTF-8.
     const message = text === 'OK' ? text : latin1(Buffer.from(text))
     if (status >= 100 && status < 200) {
       this.#receiver.onInterim(status, message, headers)
-      return true
+      return
     }
-    this.resume = resume
+    this.resume = () => controller.resume()
     this.#bytesLeft = Number(headerOf(headers, 'content-length'))
     this.#receiver.onHead(status, message, headers)
     // These have no body, but undici takes their `Content-Length` for a body that is missing.
     if ((status === 304 || status === 204) && this.#bytesLeft > 0) this.#receiver.onEnd([])
-    return true
   }
 
   /** Never pauses after the last byte: if the task closed the connection meanwhile, undici would report a failure. */
-  onData(chunk: Buffer): boolean {
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
     this.#bytesLeft -= chunk.length
-    return this.#receiver.onData(chunk) || this.#bytesLeft === 0
+    if (!this.#receiver.onData(chunk) && this.#bytesLeft !== 0) controller.pause()
   }
 
-  onComplete(trailers: string[] | null): void {
+  onResponseEnd({ rawTrailers }: Dispatcher.DispatchController): void {
     const { errored } = this.#connection
     // undici takes a reset for the end of a body that has no length.
     if (errored && this.#bytesLeft !== 0) this.#receiver.onError(errored, 'broken')
     else {
-      this.#receiver.onEnd((trailers as Buffer[] | null)?.map(latin1) ?? [])
+      this.#receiver.onEnd((rawTrailers as Buffer[] | null)?.map(latin1) ?? [])
       this.#receiver.onIdle()
     }
   }
 
-  onError(error: NodeJS.ErrnoException): void {
+  onResponseError(_controller: unknown, error: NodeJS.ErrnoException): void {
     const isBroken = error.name === 'HTTPParserError' || error.code === 'UND_ERR_HEADERS_OVERFLOW'
     this.#receiver.onError(error, isBroken ? 'broken' : 'closed')
   }

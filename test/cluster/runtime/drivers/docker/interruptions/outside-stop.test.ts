@@ -6,7 +6,6 @@ import { constants } from 'node:os'
 import { PassThrough, Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../../../../lib/base/async/deferred.js'
 import { type ContainerParts, ContainerUnit } from '../../../../../../lib/runtime/drivers/docker/container-unit.js'
 
 const runOf = (run: number, Running: boolean) => ({
@@ -63,7 +62,7 @@ function exitedAfter(history: readonly string[]) {
 
 t.test('a task follows its container, although it has seen it stopped during docker restart', async (t) => {
   const { unit, container, emit } = exitedAfter(['start', 'kill 15', 'die', 'stop'])
-  const followed = deferred<string>()
+  const followed = Promise.withResolvers<string>()
   unit.watchOutsideChanges((fault) => {
     if (fault === undefined) return followed.resolve('followed')
     container.now = runOf(2, true)

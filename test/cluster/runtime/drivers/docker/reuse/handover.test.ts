@@ -9,7 +9,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../../../lib/base/async/deferred.js'
 import { resolveServiceSpec } from '../../../../../../lib/model/spec/resolve-service.js'
 import type { ContainerRetention } from '../../../../../../lib/model/stacks/container-reuse.js'
 import { stackLabel } from '../../../../../../lib/model/stacks/stack-label.js'
@@ -95,7 +94,7 @@ t.test('a peer that is killed at any step of a handover keeps the container, and
   let isComplete = false
   for (let steps = 0; !isComplete; steps++)
     await t.test(`after ${steps} steps`, async (t) => {
-      const [host, killed] = [createFakeHost(t), deferred<boolean>()]
+      const [host, killed] = [createFakeHost(t), Promise.withResolvers<boolean>()]
       let left = Number.POSITIVE_INFINITY
       const first = await host.startPeer([], async () => {
         if (left-- <= 0) await new Promise(() => killed.resolve(false))

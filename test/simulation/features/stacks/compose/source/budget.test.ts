@@ -2,7 +2,7 @@
  * Tests the Compose loader's limits against small files that expand enormously, through YAML aliases, `extends`, includes or
  * variables. Also covers some error messages, and the escaping in a printed stack.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { parse } from 'yaml'
 import { loadStack } from '../../../../../../lib/features/stacks/compose/load.js'
@@ -124,7 +124,7 @@ t.test('a printed stack preserves every string, and contains no raw control char
     '---',
     'a rather long run of plain words ',
   )
-  const holds = fc.asyncProperty(fc.string({ unit, maxLength: 12 }), async (value) => {
+  const holds = fc.property(fc.string({ unit, maxLength: 12 }), async (value) => {
     const file = JSON.stringify({ services: { a: { image: 'x', environment: { A: value }, command: ['x', value] } } })
     const { text } = await outline({ 's.yml': file })
     const { environment, command } = parse(text).services.a

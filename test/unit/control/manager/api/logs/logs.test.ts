@@ -1,6 +1,5 @@
 /** Tests `mergeLogs`, with which a manager merges the logs of several tasks, read from their nodes, into one stream. */
 import t from 'tap'
-import { deferred } from '../../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../../lib/base/errors.js'
 import { systemClock } from '../../../../../../lib/base/system.js'
 import { type LogSources, mergeLogs } from '../../../../../../lib/control/manager/api/logs/merge-logs.js'
@@ -91,7 +90,7 @@ t.test('unassigned tasks have no logs, and the stream ends if there are no tasks
 })
 
 t.test('followed logs include new tasks until the signal aborts', async (t) => {
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   const endless = async function* (): AsyncGenerator<Line> {
     yield line(1, 'a')
     await gate.promise

@@ -4,7 +4,7 @@
  * nothing is exposed by accident. `keysOf` converts a route to its Compose keys. `newestFieldOf` gives the feature level (the
  * version of the cluster's feature set) that a spec needs.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { keysOf } from '../../../../../../lib/features/stacks/compose/service/route-options.js'
 import { parseStack } from '../../../../../../lib/features/stacks/compose/stack.js'
@@ -286,7 +286,7 @@ t.test('arbitrary label values give either errors or valid routes', async (t) =>
     if (findings.problems.length === 0) resolveServiceSpec(spec)
     return name.startsWith('headers') || (spec.routes ?? []).every((route) => Object.keys(route).length > 1)
   })
-  t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 300 }))
+  await t.resolves(fc.assert(holds, { seed: 1, numRuns: 300 }))
 })
 
 t.test('prefer_local and http2 are keys and flags of level 8', async (t) => {

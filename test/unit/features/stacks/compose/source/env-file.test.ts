@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of env files are what is tested here
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type DecodedText, decodeText } from '../../../../../../lib/base/text/decode-text.js'
 import { parseEnvFile, readEnvText } from '../../../../../../lib/features/stacks/compose/source/env-file.js'
@@ -126,26 +126,28 @@ t.test('bytes from a legacy code page invalidate only the value that contains th
   t.end()
 })
 
-t.test('any text round-trips as a single-quoted value', (t) => {
+t.test('any text round-trips as a single-quoted value', async (t) => {
   const text = fc.string({ unit: 'binary' }).map((each) => each.replace(/[\r\\]/g, ''))
-  fc.assert(
-    fc.property(text, fc.constantFrom('\n', '\r\n'), (value, lineEnd) => {
-      const { vars, problems } = parseEnvFile(`V='${value.replaceAll("'", "\\'")}' # x${lineEnd}W=after`, {})
-      return problems.length === 0 && vars.V === value && vars.W === 'after'
-    }),
+  await t.resolves(
+    fc.assert(
+      fc.property(text, fc.constantFrom('\n', '\r\n'), (value, lineEnd) => {
+        const { vars, problems } = parseEnvFile(`V='${value.replaceAll("'", "\\'")}' # x${lineEnd}W=after`, {})
+        return problems.length === 0 && vars.V === value && vars.W === 'after'
+      }),
+    ),
   )
-  t.end()
 })
 
-t.test('the parser never throws, and every reported line number exists', (t) => {
+t.test('the parser never throws, and every reported line number exists', async (t) => {
   const piece = fc.constantFrom('A', '=', ':', '"', "'", '\\', '\n', '\r', ' ', '#', '$', '{', '}', 'export ', '?')
-  fc.assert(
-    fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
-      const text = pieces.join('')
-      const lines = text.split(/\r\n?|\n/).length
-      return parseEnvFile(text, {}).problems.every(({ line }) => line >= 1 && line <= lines)
-    }),
-    { numRuns: 1_000 },
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
+        const text = pieces.join('')
+        const lines = text.split(/\r\n?|\n/).length
+        return parseEnvFile(text, {}).problems.every(({ line }) => line >= 1 && line <= lines)
+      }),
+      { numRuns: 1_000 },
+    ),
   )
-  t.end()
 })

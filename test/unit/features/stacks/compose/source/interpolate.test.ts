@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of stack files are what is tested here
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { interpolate } from '../../../../../../lib/features/stacks/compose/source/interpolate.js'
 
@@ -78,36 +78,39 @@ t.test('an unset variable without a default expands to an empty string, and is r
   t.end()
 })
 
-t.test('text without a dollar sign is unchanged, and $$ escapes a dollar sign in any text', (t) => {
-  fc.assert(
-    fc.property(fc.string({ unit: 'binary' }), (text) => {
-      const plain = text.replaceAll('$', '')
-      const retained = interpolate(plain, env)
-      const escaped = interpolate(text.replaceAll('$', '$$$$'), env)
-      return retained.ok && retained.text === plain && escaped.ok && escaped.text === text
-    }),
+t.test('text without a dollar sign is unchanged, and $$ escapes a dollar sign in any text', async (t) => {
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.string({ unit: 'binary' }), (text) => {
+        const plain = text.replaceAll('$', '')
+        const retained = interpolate(plain, env)
+        const escaped = interpolate(text.replaceAll('$', '$$$$'), env)
+        return retained.ok && retained.text === plain && escaped.ok && escaped.text === text
+      }),
+    ),
   )
-  t.end()
 })
 
-t.test('operators agree with a model for unset, empty and set variables', (t) => {
+t.test('operators agree with a model for unset, empty and set variables', async (t) => {
   const value = fc.constantFrom(undefined, '', 'v')
   const operator = fc.constantFrom(':-', '-', ':+', '+')
-  fc.assert(
-    fc.property(value, operator, fc.stringMatching(/^[a-z ]{0,5}$/), (set, chosen, word) => {
-      const missing = chosen.startsWith(':') ? !set : set === undefined
-      const expected = chosen.endsWith('-') ? (missing ? word : set) : missing ? '' : word
-      const result = interpolate(`<\${X${chosen}${word}}>`, { X: set })
-      return result.ok && result.text === `<${expected}>`
-    }),
+  await t.resolves(
+    fc.assert(
+      fc.property(value, operator, fc.stringMatching(/^[a-z ]{0,5}$/), (set, chosen, word) => {
+        const missing = chosen.startsWith(':') ? !set : set === undefined
+        const expected = chosen.endsWith('-') ? (missing ? word : set) : missing ? '' : word
+        const result = interpolate(`<\${X${chosen}${word}}>`, { X: set })
+        return result.ok && result.text === `<${expected}>`
+      }),
+    ),
   )
-  t.end()
 })
 
-t.test('no text makes it throw', (t) => {
+t.test('no text makes it throw', async (t) => {
   const piece = fc.constantFrom('$', '{', '}', ':', '-', '?', '+', 'A', '${', '$$', ' ')
-  fc.assert(
-    fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => typeof interpolate(pieces.join(''), env).ok === 'boolean'),
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => typeof interpolate(pieces.join(''), env).ok === 'boolean'),
+    ),
   )
-  t.end()
 })

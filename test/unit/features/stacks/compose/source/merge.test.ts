@@ -2,7 +2,7 @@
  * Tests how a later Compose file is merged over an earlier one under Swarm's rules, including the `!reset` and `!override` tags.
  * A `SourceMap` is a parsed YAML map with line numbers.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { emptyDiagnostics } from '../../../../../../lib/features/stacks/compose/diagnostics.js'
 import { mergeStacks as mergeIn, withoutResets } from '../../../../../../lib/features/stacks/compose/source/merge.js'
@@ -97,7 +97,7 @@ x-own: 1`)
   t.end()
 })
 
-t.test('merging three files is associative', (t) => {
+t.test('merging three files is associative', async (t) => {
   const word = fc.constantFrom('a', 'b', 'c')
   const tag = fc.constantFrom('', '', '', '!override ')
   const list = fc.tuple(tag, fc.uniqueArray(word)).map(([input, items]) => `${input}[${items.join(', ')}]`)
@@ -120,14 +120,15 @@ t.test('merging three files is associative', (t) => {
     const entries = Object.entries(services).map(([name, each]) => `${name}: ${each}`)
     return sourceOf(`{services: {${entries.join(', ')}}}`)
   })
-  fc.assert(
-    fc.property(file, file, file, (a, b, c) => {
-      const [left, right] = [mergeStacks(mergeStacks(a, b), c), mergeStacks(a, mergeStacks(b, c))].map((each) =>
-        JSON.stringify(plain(withoutResets(each))),
-      )
-      return left === right
-    }),
-    { numRuns: 500 },
+  await t.resolves(
+    fc.assert(
+      fc.property(file, file, file, (a, b, c) => {
+        const [left, right] = [mergeStacks(mergeStacks(a, b), c), mergeStacks(a, mergeStacks(b, c))].map((each) =>
+          JSON.stringify(plain(withoutResets(each))),
+        )
+        return left === right
+      }),
+      { numRuns: 500 },
+    ),
   )
-  t.end()
 })

@@ -2,7 +2,7 @@
  * Tests `splitWords`, which splits a Compose `command` string into arguments by a shell's quoting rules, without expanding
  * anything.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { splitWords } from '../../../../../../lib/features/stacks/compose/values/words.js'
 
@@ -37,13 +37,14 @@ t.test('shell operators are reported, unless they are quoted', (t) => {
   t.end()
 })
 
-t.test('any quoted arguments round-trip', (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.string(), { maxLength: 6 }), (words) => {
-      const line = words.map((word) => `'${word.replaceAll("'", `'"'"'`)}'`).join(' ')
-      const result = splitWords(line)
-      return result.ok && JSON.stringify(result.words) === JSON.stringify(words)
-    }),
+t.test('any quoted arguments round-trip', async (t) => {
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(fc.string(), { maxLength: 6 }), (words) => {
+        const line = words.map((word) => `'${word.replaceAll("'", `'"'"'`)}'`).join(' ')
+        const result = splitWords(line)
+        return result.ok && JSON.stringify(result.words) === JSON.stringify(words)
+      }),
+    ),
   )
-  t.end()
 })
