@@ -16,17 +16,13 @@ jobs:
   quick:
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24]
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
       - run: npm ci --engine-strict
       - run: npm test
 
@@ -36,7 +32,7 @@ jobs:
     # .ci/run installs Debian's packages and unpacks its newest Docker engine. The system tests create namespaces and start their
     # own engines.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
       # overlayfs cannot be stacked on the container's own root.
       volumes:

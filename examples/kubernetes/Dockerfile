@@ -1,4 +1,4 @@
-FROM node:22-alpine
+FROM node:26-alpine
 WORKDIR /app
 COPY skein-0.11.0.tgz ./
 RUN npm install --no-audit --no-fund ./skein-0.11.0.tgz

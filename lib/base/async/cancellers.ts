@@ -1,4 +1,4 @@
-/** Reuses abort controllers that never aborted. On Node 20, creating a signal costs as much as the rest of a small call. */
+/** Reuses abort controllers that never aborted. Creating a signal is a large part of a small call's cost. */
 
 /** The most idle controllers that the pool keeps. When it is empty, `lend` creates a new one. */
 const poolMax = 256

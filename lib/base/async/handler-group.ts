@@ -1,9 +1,8 @@
 /**
  * Finds out whether one of the app's handlers waits for itself, as with `await worker.stop()` inside a job.
  *
- * V8's async stack trace lists the functions that await the running one, and costs nothing until it is read. AsyncLocalStorage
- * would slow every promise of the process before Node 24. The trace ends at a promise with several consumers, so callers still
- * need their time limits.
+ * V8's async stack trace lists the functions that await the running one, and costs nothing until it is read. The trace ends at
+ * a promise with several consumers, so callers still need their time limits.
  */
 
 import { randomUUID } from 'node:crypto'

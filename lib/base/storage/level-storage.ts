@@ -193,7 +193,7 @@ async function makeUsable(dir: string): Promise<void> {
   }
 }
 
-/** `mkdir` with `recursive` never returns for a path under a file system that refuses directories (/proc, Node 20). */
+/** `mkdir` with `recursive` never returns for a path under a file system that refuses directories (/proc). */
 async function makeDir(dir: string): Promise<void> {
   try {
     await mkdir(dir, { mode: 0o700 })

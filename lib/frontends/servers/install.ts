@@ -25,9 +25,9 @@ const aptInstall = `dpkg --configure -a || true
 
 const dockerConfig = '/etc/docker/daemon.json'
 
-/** Sets `version` from `bin/node`, or calls `fail`. The official builds of Node 25 and later need a library that minimal servers lack. */
+/** Sets `version` from `bin/node`, or calls `fail`. */
 export const readNodeVersion = `version=$(bin/node -p process.versions.node) || case $(bin/node -v 2>&1) in
-      *libatomic*) fail 'needs libatomic; run apt-get install libatomic1 on the server, and try again' ;;
+      *libatomic*) fail 'needs libatomic; install it on the server, and try again' ;;
       *) fail "does not run on $(uname -sm); it is damaged, or built for another system" ;;
     esac`
 
@@ -78,11 +78,15 @@ function logged(what: string, log: string, script: string): string {
 
 /** Installs this build of skein and a Node in a new version folder, unless that exists. The running peer is not affected. */
 export async function uploadRelease(
-  { shell, info }: InspectedServer,
+  server: InspectedServer,
   { skein }: SkeinBuild,
   { folder, source }: { readonly folder: string; readonly source: NodeSource },
 ): Promise<void> {
+  const { shell, info } = server
   if (info.folders.includes(folder)) return
+  // The official builds of Node need this library, which minimal servers lack.
+  if (info.isDebian && (await shell.run('ldconfig -p | grep -F libatomic.so.1 || true')) === '')
+    await installPackages(server, ['libatomic1'])
   const { type, from, sha256 } = source
   const fetch = {
     file: 'cat >node.file',

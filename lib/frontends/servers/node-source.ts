@@ -32,14 +32,14 @@ type Host = Pick<ServerInfo, 'platform' | 'nodes' | 'current'>
 
 /** The sums are those of the release's SHASUMS256.txt. */
 export const pinnedNode = {
-  version: '24.22.3',
-  x64: '061ec3e3062115705b56b51fa9cc330ab50d34b6969387d4e4b1a50c6809acc2',
-  arm64: '261af2af250dfd7e9f25cf151d1b2713a0adf8f10a9ad116c4947f68627affe8',
+  version: '26.12.1',
+  x64: '0fd1eb7770598f52a21995edf6ed35fc690400fa437c2386af329519e9143132',
+  arm64: 'a6c01af459dd8972ab3fb08ee5da81244d26ba8c4944a62d5bbba8c597ae154f',
 }
 const officialMirror = 'https://nodejs.org/dist'
 const separator = '-node-'
 /** `engines` of package.json. */
-export const oldestNode = '20.19.0'
+export const oldestNode = '26.0.0'
 
 export function archOf({ platform }: Pick<ServerInfo, 'platform'>): 'x64' | 'arm64' | undefined {
   return ({ 'Linux x86_64': 'x64', 'Linux aarch64': 'arm64' } as const)[platform]

@@ -6,7 +6,7 @@ const youngFlag = '--min-semi-space-size=16'
 /** Without these flags, the buffers of a transfer trigger one full collection after another. */
 const transferFlags = [
   '--initial-old-space-size=128',
-  // Node 24 would still collect after every 64 MiB of buffers. Earlier versions lack this flag.
+  // V8 would still collect after every 64 MiB of buffers. Not every version has this flag.
   '--external-memory-accounted-in-global-limit',
 ]
 /** Up to this size, a machine or container has no memory to spare for uncollected garbage. */

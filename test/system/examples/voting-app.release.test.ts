@@ -20,7 +20,7 @@ const [first, second, registry] = await Promise.all([
   lab.addMachine().startEngine(),
   lab.startRegistry({ user: 'ci', password: 'secret' }),
 ])
-const base = 'node:22-alpine'
+const base = 'node:26-alpine'
 await first.importBusybox(base)
 // Both machines get the very same base image, as they would from Docker Hub.
 await once((await second.docker.loadImage(await first.docker.getImage(base).get())).resume(), 'end')

@@ -30,7 +30,7 @@ export function serveRequests(server: Server, deps: DockerApiDeps, routes: reado
   const bodies = new BodyReader()
 
   async function exchange(request: IncomingMessage, response: ServerResponse, upgraded?: Duplex): Promise<void> {
-    // From Node 26 on, the body of a request for an upgrade arrives as that of any other.
+    // The body of a request for an upgrade arrives as that of any other.
     const bodySource = upgraded && request.complete && request.readableLength === 0 ? upgraded : request
     const over = new AbortController()
     const { signal } = over

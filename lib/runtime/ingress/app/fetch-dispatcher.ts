@@ -12,7 +12,7 @@ interface DispatchOptions {
   readonly body?: AsyncIterable<Uint8Array> | Uint8Array | string | null
 }
 
-/** The handler that `fetch` passes up to Node 24. */
+/** The handler that the `fetch` of the package undici passes, up to version 7. */
 interface Handler {
   onConnect(abort: (reason?: Error) => void): void
   /** This method and `onData` return false to pause the response until `resume` is called. */
@@ -22,7 +22,7 @@ interface Handler {
   onError(error: Error): void
 }
 
-/** The handler that `fetch` passes in Node 26. */
+/** The handler that Node's `fetch` passes. */
 interface ControlledHandler {
   onRequestStart(controller: Controller, context: object): void
   onResponseStart(controller: Controller, status: number, headers: IncomingMessage['headers'], statusText: string): void

@@ -8,7 +8,7 @@ import { readNodeVersion } from '../../../../lib/frontends/servers/install.js'
 t.test('a Node that lacks libatomic is not reported as damaged', async (t) => {
   const cases = [
     ['echo 26.0.0', /^26.0.0\n$/],
-    ['echo "error while loading shared libraries: libatomic.so.1" >&2; exit 127', /apt-get install libatomic1/],
+    ['echo "error while loading shared libraries: libatomic.so.1" >&2; exit 127', /needs libatomic; install it/],
     ['exit 126', /is damaged/],
   ] as const
   for (const [program, message] of cases) {

@@ -35,7 +35,7 @@ t.test("the README's commands pass on Debian 13", { timeout, skip: blocker() }, 
   const online = (commands: string) => run('online', system, commands)
   t.match(await offline('cat /etc/debian_version; id -un; ls /sys/class/net'), /^13\.\d+\nuser\nlo\n$/)
 
-  for (const major of ['24', '26'])
+  for (const major of ['26.0.0', '26'])
     await t.test(`Node ${major}`, { timeout }, async (t) => {
       copyFileSync(await installNode(major), join(system, 'usr/local/bin/node'))
       const [clone, project] = [`skein-${major}`, `project-${major}`]

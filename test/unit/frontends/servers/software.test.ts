@@ -37,19 +37,20 @@ t.test('Node is the given file, the newest on the server, or the pinned download
   // Columns: a name, the host, the expected source, and the user's options. A source is `copy` (of a Node on the host),
   // `download` or `file`, followed by Node's version or the start of the file's checksum.
   const cases: readonly (readonly [string, ReturnType<typeof host>, string, NodeOptions?])[] = [
-    ['the oldest usable', host('20.19.0'), 'copy 20.19.0'],
-    ['too old', host('20.9.0'), `download ${pin}`],
-    ['a file', host('22.0.0'), 'file ffffffffff', file],
-    ['a mirror', host('22.0.0', '22.0.0'), `download ${pin}`, { nodeMirror: 'https://m.example' }],
-    ['apt has patched it', host('22.1.0', '22.0.0'), 'copy 22.1.0'],
-    ['a download by 0.6.0', host('', '24.22.0', '0.6.0-a'), `download ${pin}`],
-    ['no downgrade to the system Node', host('20.19.0', '24.1.0'), `download ${pin}`],
-    ['a copy of the system Node needs no network', host('24.1.0', '24.1.0'), 'copy 24.1.0'],
-    ['an earlier file wins a tie', host('22.0.0', '22.0.0', '0.6.9-a-node-ffffffffff'), 'copy ffffffffff'],
-    ['an earlier file needs no network', host('', '24.1.0', '0.6.9-a-node-ffffffffff'), 'copy ffffffffff'],
+    ['the oldest usable', host('26.0.0'), 'copy 26.0.0'],
+    ['too old', host('24.22.3'), `download ${pin}`],
+    ['a download by 0.10.0', host('', '24.22.3'), `download ${pin}`],
+    ['a file', host('27.0.0'), 'file ffffffffff', file],
+    ['a mirror', host('27.0.0', '27.0.0'), `download ${pin}`, { nodeMirror: 'https://m.example' }],
+    ['apt has patched it', host('27.1.0', '27.0.0'), 'copy 27.1.0'],
+    ['a download by 0.6.0', host('', '26.10.0', '0.6.0-a'), `download ${pin}`],
+    ['no downgrade to the system Node', host('26.0.0', '26.1.0'), `download ${pin}`],
+    ['a copy of the system Node needs no network', host('26.1.0', '26.1.0'), 'copy 26.1.0'],
+    ['an earlier file wins a tie', host('27.0.0', '27.0.0', '0.6.9-a-node-ffffffffff'), 'copy ffffffffff'],
+    ['an earlier file needs no network', host('', '26.1.0', '0.6.9-a-node-ffffffffff'), 'copy ffffffffff'],
   ]
   for (const [name, info, expected, o = {}] of cases) {
-    const { type, label, version = '22.0.0' } = nodeSource(info, o)
+    const { type, label, version = '27.0.0' } = nodeSource(info, o)
     t.equal(`${type} ${label}`, expected, name)
     const folder = folderOf('0.7.0-a', info, o)
     const after = host(info.nodes.find(({ path }) => path === '/usr/bin/node')?.version ?? '', version, folder)
@@ -69,12 +70,12 @@ t.test('an old Node gets a warning, and is still installed', async (t) => {
     ['2026-04-30', '2024-06-01', '2027-04-30', '2026-06-01', '2029-04-30', '2030-04-30', undefined, undefined],
   )
   t.strictSame(
-    ['20.19.0', '22.0.0', '24.1.0', pin].map((each) => nodeWarnings(each, Date.UTC(2026, 3, 30)).length),
+    ['20.19.0', '24.1.0', '26.1.0', pin].map((each) => nodeWarnings(each, Date.UTC(2026, 3, 30)).length),
     [0, 0, 1, 0],
   )
-  t.match(planServers(planInputOf([host('20.19.0')])), {
+  t.match(planServers(planInputOf([host('26.0.0')])), {
     problems: { length: 0 },
-    notes: [/Node 20.19.0 reached its end of life/],
+    notes: [/Node 26.0.0 is out of date/],
   })
 })
 
