@@ -41,7 +41,7 @@ t.test('Node is the given file, the newest on the server, or the pinned download
     ['too old', host('24.22.3'), `download ${pin}`],
     ['a download by 0.10.0', host('', '24.22.3'), `download ${pin}`],
     ['a file', host('27.0.0'), 'file ffffffffff', file],
-    ['a mirror', host('27.0.0', '27.0.0'), `download ${pin}`, { nodeMirror: 'https://m.example' }],
+    ['a mirror', host('26.1.0', '26.1.0'), `download ${pin}`, { nodeMirror: 'https://m.example' }],
     ['apt has patched it', host('27.1.0', '27.0.0'), 'copy 27.1.0'],
     ['a download by 0.6.0', host('', '26.10.0', '0.6.0-a'), `download ${pin}`],
     ['no downgrade to the system Node', host('26.0.0', '26.1.0'), `download ${pin}`],
