@@ -36,6 +36,8 @@ export const knownBugs: Readonly<Record<string, string>> = {
   "a rollback skips a seed that has finished with today's password":
     'pre-deploy,seed job,deploy,delete data,rotate password,deploy,deploy without seed,rollback 2 back',
   'a restore remembers which build has failed': 'pre-deploy,built,deploy,deploy crash,rollback,restore,deploy without build',
+  'a scheduled job does not run a version whose pre-deploy command fails after a scale from zero':
+    'pre-deploy,cron,deploy at zero,deploy,rollback,scale up,cron tick',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

@@ -30,6 +30,8 @@ export interface Release extends Task {
   isUndone: boolean
 }
 
+/** In place of a version, for a scheduled job that does not run. */
+export const held = 'held'
 export const schemaOf = (version: string): number => Number.parseInt(version.slice(1), 10)
 export const crashes = (version: string): boolean => version.includes('-')
 const isSame = (a: Task | undefined, b: Task): boolean => a?.version === b.version && a.password === b.password
@@ -145,7 +147,10 @@ export class Oracle {
     const [task, newest] = [this.untried, this.releases.at(-1)]
     if (task === undefined || this.replicas === 0 || (this.#migration === 'job' && !this.#complete.get('migrate'))) return
     const isNewest = newest !== undefined && isSame(task, newest)
-    if (!this.#rollOut(task, isNewest && newest.isRollback ? newest : undefined) || !isNewest) return
+    const works = this.#rollOut(task, isNewest && newest.isRollback ? newest : undefined)
+    // A release without replicas has given the scheduled job a version that must not run without its migration.
+    if (isNewest && newest.hasSucceeded && !works && !this.#finished.has(this.#keyOf('migrate', task))) this.report = held
+    if (!works || !isNewest) return
     newest.hasSucceeded = true
     this.report = task.version
   }
