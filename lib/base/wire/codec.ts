@@ -19,7 +19,6 @@ const options = {
   moreTypes: false,
   structuredClone: false,
   bundleStrings: false,
-  useToJSON: false,
   // A view would keep the whole received chunk (often 64 KiB of socket data) alive for a few bytes of it.
   copyBuffers: true,
 } as const
