@@ -146,6 +146,10 @@ t.test("a task's changes in a writable mount are kept, and everything else follo
 t.test('a task that has not changed its writable file leaves a drained node', async (t) => {
   await deploy({ name: 'text', text: composeFileWith(['./app.conf:/app.conf']), files: { 'app.conf': 'given' } })
   const [task] = await running('text_app')
+  // Until its node has checked the copy, it counts as data.
+  await eventually('the copy is checked', async () =>
+    (await volumes.list()).items.some(({ name, isUnchanged }) => name.includes('/text/') && isUnchanged),
+  )
   await nodes.drain(task?.node ?? '')
   await eventually('it has moved', async () => (await running('text_app')).some(({ node }) => node !== task?.node))
   t.same(await sh('text_app', 'cat /app.conf'), ['given'])
