@@ -15,7 +15,7 @@ const rows = [...virtualRows, ...dataRows, ...hostRows, ...socketRows, ...acmeRo
 
 const topicsWithoutRow = {
   'print no command':
-    'dial duplicate ports reach proxy blobs writers backupPause snapshotPause snapshotSpace keeper memory voting backupScript',
+    'dial duplicate ports reach proxy blobs writers backupPause snapshotPause snapshotSpace keeper memory voting backupScript appHeap dataMemory jobStorage',
   'need an engine': 'container tunnel mtu unsaved missedData disk volumeBytes namespace purge',
 }
 
