@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -13,7 +13,7 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { systemClock } from '../../lib/base/system.js'
 import { connect, type createPeer } from '../../lib/index.js'
-import { type EarlierRelease, releaseArchive, unpack } from '../support/earlier-releases.js'
+import { type EarlierRelease, installRelease, unpack } from '../support/earlier-releases.js'
 import { freePort } from '../support/ports.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -49,8 +49,7 @@ export class ReleaseYard {
   readonly #running = new Set<ChildProcess>()
 
   constructor(earlier: EarlierRelease) {
-    unpack(releaseArchive(earlier), join(this.dir, earlier))
-    symlinkSync(join(root, 'node_modules'), join(this.dir, earlier, 'node_modules'))
+    installRelease(earlier, join(this.dir, earlier))
   }
 
   /** The path of a release's CLI script. */

@@ -1,6 +1,6 @@
 /** Provides the npm archives of earlier skein releases to tests and benchmarks. A missing one is built from its git commit. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { needsPrograms } from './programs.js'
@@ -51,6 +51,21 @@ export function releaseArchive(release: EarlierRelease): string {
 export function unpack(archive: string, dir: string): void {
   mkdirSync(dir, { recursive: true })
   execFileSync('tar', ['xzf', archive, '-C', dir, '--strip-components=1'])
+}
+
+/** Releases up to 0.10.0 load undici 7, whose interface this checkout's version no longer has. */
+export const earlierUndici = join(root, 'test-deps', 'node_modules', 'earlier-undici')
+
+/** Extracts a release into `dir`, and gives it the packages that it loads. */
+export function installRelease(release: EarlierRelease, dir: string): void {
+  unpack(releaseArchive(release), dir)
+  linkPackages(dir)
+}
+
+function linkPackages(dir: string): void {
+  const [own, modules] = [join(root, 'node_modules'), join(dir, 'node_modules')]
+  mkdirSync(modules)
+  for (const name of readdirSync(own)) symlinkSync(name === 'undici' ? earlierUndici : join(own, name), join(modules, name))
 }
 
 /** Prefers the archive that was released, because a rebuilt one bundles today's versions of the dependencies. */

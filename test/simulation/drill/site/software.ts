@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { lacksRelease, lastRelease, releaseArchive, unpack } from '../../../support/earlier-releases.js'
+import { earlierUndici, lacksRelease, lastRelease, releaseArchive, unpack } from '../../../support/earlier-releases.js'
 
 export const projectDir = fileURLToPath(new URL('../../../../..', import.meta.url))
 
@@ -25,7 +25,10 @@ export function installSoftware(dir: string, archive: string | undefined): void 
       cpSync(join(projectDir, part), join(dir, 'current', part), { recursive: true })
   else unpack(archive, join(dir, 'current'))
   execFileSync('cp', ['-al', join(dir, 'current'), join(dir, 'rebuilt')])
-  if (!lacksRelease(lastRelease)) unpack(releaseArchive(lastRelease), join(dir, 'previous'))
+  if (!lacksRelease(lastRelease)) {
+    unpack(releaseArchive(lastRelease), join(dir, 'previous'))
+    cpSync(earlierUndici, join(dir, 'previous', 'node_modules', 'undici'), { recursive: true })
+  }
   const launcher = '#!/bin/sh\nexec node "/run/software/$RELEASE/dist/npm/cli.js" "$@"\n'
   writeFileSync(join(dir, 'bin', 'skein'), launcher, { mode: 0o755 })
 }

@@ -1,18 +1,11 @@
-/**
- * Tests `skein server add` on servers that lack Docker and Node, and on servers that were installed by hand as the manual
- * describes. The servers run real systemd. `server(line)` runs `skein server` on the operator's machine (the "laptop"), and
- * `on(n, script)` runs as root on server hN.
- */
-import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { pinnedNode } from '../../../../lib/frontends/servers/node-source.js'
-import { lacksRelease, lastRelease, releaseArchive } from '../../../support/earlier-releases.js'
+import { earlierUndici, lacksRelease, lastRelease, releaseArchive } from '../../../support/earlier-releases.js'
 import { eventually } from '../../../support/engine.js'
 import { outcomeOf, serversBlocker } from '../../../support/servers.js'
 import { startTestServers } from './support.js'
 
 const withoutRelease = lacksRelease(lastRelease)
-const modules = fileURLToPath(new URL('../../../../../node_modules', import.meta.url))
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
@@ -78,11 +71,11 @@ t.test('an installation by the manual is adopted', { skip: skip || withoutReleas
   const pack = `import { packSkein } from '${new URL('../../../../lib/frontends/servers/tarball.js', import.meta.url)}'
     process.stdout.write(packSkein()[process.argv[1]].archive())`
   const send = `node --input-type=module -e "$1" skein | ssh -F $0 $2 'tar -xz node_modules'
-    tar -C "$3" -c undici | ssh -F $0 $2 'tar -x -C node_modules'
+    tar -C "$3" -c . | ssh -F $0 $2 'mkdir node_modules/undici; tar -x -C node_modules/undici'
     node --input-type=module -e "$1" acme | ssh -F $0 $2 'mkdir node_modules/acme-client; tar -xz -C node_modules/acme-client'`
   for (const n of [1, 2]) {
     await copy(n, releaseArchive(lastRelease), '/root/old.tgz')
-    t.match(await outcomeOf(start(['sh', '-ec', send, sshConfig, pack, `root@h${n}`, modules])), { code: 0 })
+    t.match(await outcomeOf(start(['sh', '-ec', send, sshConfig, pack, `root@h${n}`, earlierUndici])), { code: 0 })
   }
   await on(
     1,

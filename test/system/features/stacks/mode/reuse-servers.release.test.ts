@@ -2,14 +2,13 @@
  * In Compose mode, a restart reuses a service's container. Tests that real Redis and RabbitMQ therefore keep their data, also in
  * containers that release 0.8.0 created. `withPidFile` is a service whose stale PID file keeps it from starting after a crash.
  */
-import { existsSync, readdirSync, symlinkSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { searchPath } from '../../../../simulation/drill/images/base.js'
 import { redis } from '../../../../simulation/drill/images/redis.js'
 import { importImage } from '../../../../support/databases.js'
-import { lacksRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
+import { installRelease, lacksRelease } from '../../../../support/earlier-releases.js'
 import { eventually } from '../../../../support/engine.js'
 import { LabHost } from './lab-host.js'
 import { engine, lab, projectOf, quick, timeout, withPidFile } from './one-host.js'
@@ -73,8 +72,7 @@ async function checkDataSurvivesRestarts(t: Test, project: Project, host: LabHos
 t.test('servers keep their data through a reboot, a restart and a crash', { timeout, skip }, async (t) => {
   await importServers()
   const release = lab.dir()
-  unpack(releaseArchive('0.8.0'), release)
-  symlinkSync(fileURLToPath(new URL('../../../../../../node_modules', import.meta.url)), `${release}/node_modules`)
+  installRelease('0.8.0', release)
   const oldCli = `${release}/dist/npm/cli.js`
   const host = await LabHost.start(engine, oldCli)
   t.teardown(() => host.peer.end('SIGTERM'))

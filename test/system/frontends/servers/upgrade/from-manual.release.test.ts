@@ -7,14 +7,14 @@
  * features that all managers support. A "hold" keeps it from rising, and an upgrade sets one while it runs.
  */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../../../../lib/base/version.js'
 import { eventually } from '../../../../cluster/support.js'
-import { lacksRelease, lastRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
+import { earlierUndici, lacksRelease, lastRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
 import { bootServers, type Servers, serversBlocker } from '../../../../support/servers.js'
 import { deploy, visitor } from './site.js'
 import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
@@ -36,8 +36,8 @@ async function installByManual(servers: Servers): Promise<void> {
   const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--package-lock-only'], {
     cwd: root,
   })
-  // The last release also loads a package that is bundled now.
-  const modules = [...(String(listed).match(/node_modules\/.*/g) ?? []), 'node_modules/undici']
+  const modules = String(listed).match(/node_modules\/.*/g) ?? []
+  cpSync(earlierUndici, join(old, 'skein', 'node_modules', 'undici'), { recursive: true })
   const inSkein = ['--transform', 's,^node_modules,skein/node_modules,S']
   execFileSync('tar', [
     '-czf',

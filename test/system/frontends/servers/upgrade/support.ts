@@ -2,19 +2,17 @@
  * Helpers for testing `skein server upgrade`, which installs the build from the operator's machine (the "laptop") on the servers.
  */
 import { once } from 'node:events'
-import { readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type EarlierRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
+import { type EarlierRelease, installRelease } from '../../../../support/earlier-releases.js'
 import { cliMain } from '../../../../support/engine-cli.js'
 import type { Servers } from '../../../../support/servers.js'
 
 /** Replaces the laptop's skein with an earlier release. */
 export function useRelease({ home }: Servers, release: EarlierRelease): void {
   const dir = join(home, 'skein')
-  const modules = realpathSync(join(dir, 'node_modules'))
   rmSync(dir, { recursive: true })
-  unpack(releaseArchive(release), dir)
-  symlinkSync(modules, join(dir, 'node_modules'))
+  installRelease(release, dir)
 }
 
 /** Patches the laptop's skein so that it counts as a different build. `skein up` then runs `code` first. */
