@@ -41,6 +41,8 @@ export class Oracle {
   /** How often each one-off has started, as in `migrate 2`. */
   readonly runs = new Map<string, number>()
   readonly protectedPaths = new Set<string>()
+  /** The protected paths of services that were removed, until they are created again. */
+  #removedPaths: readonly string[] = []
   /** The schemas whose migration fails until it is repaired. */
   readonly broken = new Set<number>()
   schema = 0
@@ -92,7 +94,9 @@ export class Oracle {
     const hasSucceeded = isMigrated && !isOnlyScale && this.#rollOut(task, from)
     // An automatic rollback restores the whole spec.
     if (!hasSucceeded && this.web !== undefined) this.replicas = replicas
-    if (hasSucceeded) for (const path of files.rules) this.protectedPaths.add(path)
+    // A rollback removes no access rule, not even of a service that it creates again.
+    if (hasSucceeded) for (const path of [...files.rules, ...(from ? this.#removedPaths : [])]) this.protectedPaths.add(path)
+    if (isMigrated) this.#removedPaths = []
     if (hasSucceeded && this.untried === undefined) this.report = task.version
     if (number !== undefined)
       this.releases.push({ ...task, number, files, hasSucceeded, isUndone: false, isRollback: from !== undefined })
@@ -138,6 +142,7 @@ export class Oracle {
 
   /** Removes the services and their volumes, and keeps the history. */
   deleteData(): void {
+    this.#removedPaths = [...this.protectedPaths]
     for (const each of [this.#finished, this.#complete, this.protectedPaths]) each.clear()
     Object.assign(this, { schema: 0, replicas: 0, web: undefined, untried: undefined, report: undefined })
   }
