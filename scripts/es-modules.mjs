@@ -33,8 +33,11 @@ const bundled = {
   '@exodus/bytes': {},
 }
 
-/** undici loads `body.js`, and with it most of `fetch`, only for a FormData body. `milo` is an experimental parser, which is off. */
-const unusedFile = /[\\/]undici[\\/]lib[\\/](web[\\/]fetch[\\/]body|milo[\\/][\w-]+)\.js$/
+/**
+ * The proxy sends only bytes over HTTP/1.1. It needs neither FormData, which would load most of `fetch`, nor undici's HTTP/2 or its
+ * experimental parser.
+ */
+const unusedFile = /[\\/]undici[\\/]lib[\\/](web[\\/]fetch[\\/]body|dispatcher[\\/](client-h2|parser-h1))\.js$/
 
 /** `output` has Rolldown's output options. Resolves with the paths of the bundled files. */
 export async function bundleModules(root, input, output) {

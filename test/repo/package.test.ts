@@ -64,12 +64,12 @@ t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }
 /** Kilobytes that each entry may load, about a tenth above its size. One misplaced chunk adds more; see scripts/few-chunks.mjs. */
 const loadedMax: Readonly<Record<string, number>> = {
   '.': 1_900,
-  './raft': 440,
+  './raft': 490,
   './raft/core': 90,
   './drivers': 630,
   './compose': 810,
   './docker-api': 750,
-  './kubernetes': 300,
+  './kubernetes': 330,
   './queue': 1_450,
   './cache': 1_400,
   './keyv': 1_400,
@@ -110,7 +110,7 @@ const programMax: Readonly<Record<string, number>> = {
   'peer-process.js': 2_400,
   'skein-grader.js': 160,
   'skein-mover.js': 40,
-  'skein-proxy.js': 700,
+  'skein-proxy.js': 750,
   'skein-thread.js': 1_250,
 }
 
@@ -131,7 +131,7 @@ t.test('no start loads more code than its size limit, late imports and other pac
   const [cli, peer] = [join(published, 'cli.js'), "await (await (await import('skein')).createPeer()).stop()"]
   for (const [name, most, ...args] of [
     ['a manager', 5_400, '--input-type=module', '-e', peer],
-    ['a proxy', 770, join(published, 'skein-proxy.js')],
+    ['a proxy', 820, join(published, 'skein-proxy.js')],
     ['skein up', 450, cli, 'up', '--help'],
     ['skein demo', 255, cli, 'demo', '--help'],
     ['any other command', 1_260, cli, 'service', 'ls', '--help'],

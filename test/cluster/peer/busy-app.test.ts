@@ -11,14 +11,17 @@ const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker
 await t.test(
   'an app that saturates its connection, and retries rejected calls at once, still acquires and keeps a lock',
   async (t) => {
-    await using client = await connect(await leader.invite('worker'))
-    // Open watches use up the connection's limit of concurrent calls.
-    await Promise.all(Array.from({ length: 1_024 }, () => client.watch()[Symbol.asyncIterator]().next()))
+    await using client = await connect(await leader.invite('manager'))
+    await client.services.create({ name: 'quiet', task: { command: ['true'] }, mode: { replicas: 0 } })
+    const openStream = () => client.services.logs('quiet', { follow: true })[Symbol.asyncIterator]().next()
+    // These wait for a line, so the first to end is the one beyond the connection's limit of open streams.
+    await t.rejects(Promise.race(Array.from({ length: 1_025 }, openStream)), { code: 'ERR_SKEIN_BUSY' })
     await using lock = await client.locks.acquire('held')
     const [endMs, codes] = [performance.now() + 10_000, new Set<string>()]
-    while (performance.now() < endMs) await client.kv.get('key').catch(({ code }) => codes.add(code))
+    while (performance.now() < endMs) await openStream().catch(({ code }) => codes.add(code))
     t.same([...codes], ['ERR_SKEIN_BUSY'])
     t.equal(lock.signal.reason, undefined)
+    t.equal(await client.kv.get('key'), undefined, 'other calls go on')
   },
 )
 
