@@ -89,9 +89,16 @@ t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) =
   )
   const next = await eventually('another polls', async () => apps.find((app) => app !== poller && app.lines.length > 0))
   await eventually('it is ready', async () => (await next.request('/ready')) === '200')
-  await apps.find((app) => app !== poller && app !== next)?.end('SIGKILL')
-  await eventually('without a quorum it is not ready', async () => (await next.request('/ready')) === '503')
-  t.equal(await next.request('/live'), '200')
+  t.match(await next.request('/'), /^200 visit/)
+})
+
+t.test('my-app.md: without a quorum, a process is alive but not ready', async (t) => {
+  const code = /```js\n([\s\S]*?)```/.exec(page('guides/my-app'))?.[1] ?? ''
+  const [app, ...others] = await startThree(t, '--input-type=module', '--eval', code)
+  t.equal(await app.request('/'), '200 visit 1')
+  await Promise.all(others.map((other) => other.end('SIGKILL')))
+  await eventually('it is not ready', async () => (await app.request('/ready')) === '503')
+  t.equal(await app.request('/live'), '200')
 })
 
 t.test('my-app.md: the server exits although a WebSocket is open', async (t) => {

@@ -155,7 +155,10 @@ t.test('each deploy runs the image of its own build, and a superseded deploy doe
   await Promise.all(stacks.map((name) => deploy(name, name)))
   t.strictSame(await Promise.all(stacks.map(markOf)), stacks)
   // A newer deploy runs to its end while the older one waits for confirmation.
-  await t.rejects(deploy('one', 'older', { confirm: () => deploy('one', 'newer').then(() => true) }), /was overtaken/)
+  await t.rejects(
+    deploy('one', 'older', { confirm: () => deploy('one', 'newer').then(() => true) }),
+    /has changed since the plan .* nothing was changed/,
+  )
   await deploy('one', '', { build: false })
   t.equal(await markOf('one'), 'newer')
   // A build's result has a temporary `building-` tag until it gets its name.
