@@ -111,6 +111,8 @@ export const capabilities = {
   shortJobErrors: 11,
   /** Completed jobs are evicted while the managers are short of memory. */
   memoryEviction: 11,
+  /** The spec's field `group`. */
+  declaredGroups: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

@@ -146,6 +146,7 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
   },
   routes,
   endpointMode: 'the Service has a cluster IP; set clusterIP: None to resolve its name to the pods',
+  group: 'Kubernetes updates each workload by itself; put the members in one StatefulSet',
   drainMs: 'a pod gets its stop signal without waiting for open connections; add a preStop hook',
   priority: (priority) => priority !== 0 && 'create a PriorityClass, and set priorityClassName',
   update: {

@@ -1,6 +1,6 @@
 /**
- * Finds the services on routed networks whose replicas are members of one group, such as a replica set of MongoDB. Such software
- * needs a majority of its members, so planned stops take one at a time. Nothing in a spec records this. Pure.
+ * Finds the services whose replicas are members of one group, such as a replica set of MongoDB. Such software needs a majority
+ * of its members, so planned stops take one at a time. A spec declares its group, or it is recognised on a routed network. Pure.
  */
 
 import type { ServiceSpec } from '../spec/service.js'
@@ -14,12 +14,13 @@ export const memberOverride = 'x-skein-min-running (--min-running) to 0'
 const keys = new WeakMap<ServiceSpec, string | undefined>()
 
 /**
- * Services of one namespace with the same key form a group, if they are on a routed network and have several replicas in all.
- * Undefined for a service that is never a member.
+ * Services of one namespace with the same key form a group, if they have several replicas in all, and declare it
+ * or are on a routed network. Undefined for a service that is never a member.
  */
 export function groupKeyOf(spec: ServiceSpec): string | undefined {
+  const stack = spec.labels?.[stackLabel]
+  if (spec.group !== undefined && spec.mode?.job === undefined) return `${stack ?? ''} group ${spec.group}`
   if (!keys.has(spec)) {
-    const stack = spec.labels?.[stackLabel]
     const server = clusteredServerOf(spec, stack)
     const isMember = server !== undefined || (spec.mode?.job === undefined && hasIdentities(spec))
     keys.set(spec, server !== undefined && stack !== undefined ? `${stack} ${server}` : isMember ? spec.name : undefined)
@@ -29,7 +30,9 @@ export function groupKeyOf(spec: ServiceSpec): string | undefined {
 
 /** @param specs Of one namespace. @param routed The names of its routed networks. */
 export function groupsOf(specs: readonly ServiceSpec[], routed: readonly string[]): readonly (readonly ServiceSpec[])[] {
-  const members = specs.filter(({ task }) => hasOwnAddress(task) && task.networks?.some((name) => routed.includes(name)))
+  const members = specs.filter(
+    ({ task, group }) => group !== undefined || (hasOwnAddress(task) && task.networks?.some((name) => routed.includes(name))),
+  )
   const all = new Set(members.flatMap((spec) => groupKeyOf(spec) ?? []))
   return [...all].map((key) => members.filter((spec) => groupKeyOf(spec) === key)).filter(hasSeveralMembers)
 }

@@ -200,6 +200,11 @@ export interface ServiceSpec {
    */
   readonly endpointMode?: 'vip' | 'dnsrr'
   /**
+   * Names a group of clustered software. The replicas of all services of a stack with this name are its members. Planned stops
+   * take one member at a time, and only while the others work. A change replaces no task.
+   */
+  readonly group?: string
+  /**
    * When capacity is scarce, pending tasks of a higher priority are placed first. From -1,000 to 1,000, and at most the ceiling of
    * the namespace. No running task is stopped for it. Default 0.
    */

@@ -8,8 +8,10 @@
  * - `fields`: the rows of a nested object. A `schema` function wraps that object's schema.
  * `service` documents the fields, `task-fields` has the rows of `spec.task`, and `resolve-service` the cross-field rules.
  */
+
 import { dayMs } from '../../base/clock.js'
 import { defaultTimezone } from '../apps/cron.js'
+import { levelFor } from '../capabilities.js'
 import { backupModes, defaultCommandTimeoutMs, type MountBackup } from '../data/backup-mode.js'
 import { payloadNameSchema } from '../data/payload.js'
 import { backupDefaults, type VolumeBackup } from '../data/volume-backup.js'
@@ -371,6 +373,7 @@ export const specFields = {
   routes: { level: 3, change: 'ports', tenant: true, schema: (each: Schema) => listOf(each, 100, 'routes'), fields: route },
   drainMs: { level: 5, change: 'keep', tenant: true, schema: milliseconds, default: defaultDrainMs },
   endpointMode: { level: 9, change: 'keep', tenant: true, schema: oneOf(['vip', 'dnsrr']), default: 'vip' },
+  group: { level: levelFor('declaredGroups'), change: 'keep', tenant: true, schema: nameSchema },
   priority: { level: 5, change: 'keep', tenant: true, schema: priority, default: 0 },
   task: { level: 1, change: 'replace', tenant: true, isRequired: true, fields: taskFields },
   mode: {

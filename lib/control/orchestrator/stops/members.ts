@@ -54,7 +54,7 @@ const byRanking = new WeakMap<TaskRanking, Members | undefined>()
 /** Undefined unless the ranked service follows the rule. */
 export function membersOf(ranking: TaskRanking): Members | undefined {
   const { view, service } = ranking
-  if (!view.hasRoutedNetworks) return undefined
+  if (!view.hasRoutedNetworks && service.spec.group === undefined) return undefined
   if (!byRanking.has(ranking)) byRanking.set(ranking, followsMemberRule(view, service) ? new Members(ranking) : undefined)
   return byRanking.get(ranking)
 }
@@ -96,8 +96,9 @@ export class Members {
   waitOf(task: Task): MemberWait | undefined {
     const own = this.#own(task.slot)
     // A task from before the network was routed cannot reach the other members.
-    if (own === undefined || own.state === 'down' || !isRouted(this.#ranking.view, task.service, task.specVersion))
-      return undefined
+    const { view, service } = this.#ranking
+    const isConnected = service.spec.group !== undefined || isRouted(view, task.service, task.specVersion)
+    if (own === undefined || own.state === 'down' || !isConnected) return undefined
     const others = this.#members.filter((each) => each !== own)
     // Members whose hosts shut down together must not wait for each other, or none would move in time.
     const missing = others.filter(({ state, isLeaving }) => state !== 'working' || (isLeaving && !own.isLeaving))

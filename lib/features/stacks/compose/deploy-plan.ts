@@ -88,6 +88,7 @@ function meaningOf(spec: ServiceSpec): readonly unknown[] {
     spec.backupModes,
     spec.autoscale,
     spec.endpointMode ?? 'vip',
+    spec.group,
   ]
 }
 

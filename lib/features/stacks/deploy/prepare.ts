@@ -38,7 +38,7 @@ import { asMoved } from '../mode/context.js'
 import { containerNotesOf, routedContainerWarnings } from '../mode/new-containers.js'
 import { admitLimits } from '../mode/unenforced-limits.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
-import { groupNotes } from '../routing/group-notes.js'
+import { groupNotes, groupSuggestions } from '../routing/group-notes.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { admitRenamedMembers } from '../routing/renamed-members.js'
 import { rejectNewTemplates } from '../swarm/templates.js'
@@ -202,7 +202,8 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   ]
   const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []
   const updated = o.isPlan ? undefined : services.update.map(({ spec }) => spec.name)
-  const ofGroups = groupNotes([...stack.services, ...others], routed, updated)
+  const everySpec = [...stack.services, ...others]
+  const ofGroups = [...groupNotes(everySpec, routed, updated), ...groupSuggestions(everySpec, routed, services.update)]
   const { subnets, remarks: ofHosts } = await planRouted(flow, networks)
   const toBuild = servicesToBuild({ services: specs, builds })
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
@@ -218,7 +219,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...ofHosts,
       ...applied.remarks,
       ...mounted.flatMap(firewallWarnings),
-      ...stack.services.flatMap(downtimeNotes),
+      ...[...services.create, ...services.update.map(({ spec }) => spec)].flatMap(downtimeNotes),
       ...containerNotesOf(services.update, o),
       ...routedContainerWarnings(written.services, routed),
       ...ofGroups,

@@ -69,6 +69,7 @@ export const rolloutSettings: readonly SpecSetting[] = [
     ...asCount,
     none: [''],
   }),
+  value('member-of <group>', 'group', 'group of clustered software, whose members stop one at a time', { ...asText, none: [''] }),
   list('depends-on <service[:condition]>', 'dependsOn', 'start after this service, such as db or db:service_healthy', {
     parse: (text) => {
       const [service, condition] = text.split(':')

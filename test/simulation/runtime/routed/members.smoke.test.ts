@@ -7,6 +7,7 @@ import t from 'tap'
 import { awaitsPredecessor, drainOps, scaleDownWarnings } from '../../../../lib/control/orchestrator/index.js'
 import { dryRun } from '../../../../lib/control/orchestrator/rollout/dry-run.js'
 import { isServing } from '../../../../lib/control/orchestrator/task-predicates.js'
+import { groupSuggestions } from '../../../../lib/features/stacks/routing/group-notes.js'
 import { planLines } from '../../../../lib/frontends/cli/print/plan-text.js'
 import { describeLocation } from '../../../../lib/model/data/outcome-messages.js'
 import { storageLocationsOf } from '../../../../lib/model/data/storage-locations.js'
@@ -21,6 +22,7 @@ const volume = (source: string) => [{ type: 'volume', source, target: '/data' } 
 const db = { replicas: 3, placement: { maxPerNode: 1 }, task: { image: 'db', mounts: volume('db-{{.Task.Slot}}') } }
 const etcd = (name: string, more = {}) => ({ labels, task: { image: 'etcd', mounts: volume(`data-${name}`) }, ...more })
 const layouts = { replicas: { db }, services: { s_a: etcd('a'), s_b: etcd('b'), s_c: etcd('c') } }
+const unlisted = (name: string) => ({ labels, task: { image: 'pg', mounts: volume(`data-${name}`) } })
 
 class Group extends BenchCluster {
   readonly #shapes: Readonly<Record<string, ServiceShape>>
@@ -76,7 +78,7 @@ class Group extends BenchCluster {
 
   #shapeOf(name: string, version: string, more: ServiceShape = {}): ServiceShape {
     const shape = { ...this.#shapes[name], ...more }
-    return { ...shape, task: { ...shape.task, command: [version], networks: ['net'] } }
+    return { ...shape, task: { networks: ['net'], ...shape.task, command: [version] } }
   }
 }
 
@@ -303,5 +305,63 @@ t.test('a scale-down does not keep a member that has just crashed', async (t) =>
       .run()
       .serving.map(({ slot }) => slot),
     [2],
+  )
+})
+
+t.test('a declared group stops one member at a time, on any network, from the deploy that declares it', async (t) => {
+  for (const networks of [['net'], []])
+    for (const [more, fewest] of [
+      [{}, 0],
+      [{ group: 'pg' }, 2],
+    ] as const) {
+      const member = (name: string) => ({ labels, task: { ...unlisted(name).task, networks } })
+      const group = new Group({ s_a: member('a'), s_b: member('b'), s_c: member('c') }).deploy('v2', more).run()
+      t.strictSame([group.fewest, group.versions], [fewest, ['v2', 'v2', 'v2']], JSON.stringify([networks, more]))
+    }
+})
+
+t.test('a plan suggests a group only for likely members that restart together', async (t) => {
+  const suggestions = (more: (name: string) => Partial<ServiceSpec>, command = ['v2']) => {
+    const updates = ['a', 'b'].map((name) => {
+      const spec: ServiceSpec = { name, endpointMode: 'dnsrr', ...unlisted(name), ...more(name) }
+      return {
+        current: { spec: { ...spec, task: { ...spec.task, command: ['v1'] } } },
+        spec: { ...spec, task: { ...spec.task, command } },
+      }
+    })
+    return groupSuggestions(
+      updates.map(({ spec }) => spec),
+      [],
+      updates,
+    ).map(({ text }) => text)
+  }
+  t.match(
+    suggestions(() => ({})),
+    [/^a, b restart at the same time; .*x-skein-group/],
+  )
+  t.strictSame(
+    suggestions(() => ({}), ['v1']),
+    [],
+    'no task is replaced',
+  )
+  t.strictSame(
+    suggestions(() => ({ group: 'pg' })),
+    [],
+    'declared',
+  )
+  t.strictSame(
+    suggestions(() => ({ endpointMode: 'vip' })),
+    [],
+    'not reached directly',
+  )
+  t.strictSame(
+    suggestions((name) => ({ task: { ...unlisted(name).task, image: name } })),
+    [],
+    'two images',
+  )
+  t.strictSame(
+    suggestions((name) => (name === 'b' ? { dependsOn: ['a'] } : {})),
+    [],
+    'ordered',
   )
 })

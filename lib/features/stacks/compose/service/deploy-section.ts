@@ -141,6 +141,8 @@ function resourceKeys(runsContainer: boolean) {
  *   network](docs/guides/clustered-software.md). On other networks it has no effect.
  * - `x-skein-autoscale`: The number of replicas follows the load. See [autoscaling](docs/guides/autoscaling.md).
  * - `x-skein-deadline`: A run of a job that takes longer than this is stopped, and fails.
+ * - `x-skein-group`: Services with the same name here are [members of one group](docs/guides/clustered-updates.md), and stop one
+ *   at a time.
  * - `x-skein-min-running`: At least this many tasks keep running during updates and drains.
  * - `x-skein-parallel`: This many tasks of a job run at once. The default is `replicas`.
  * - `x-skein-priority`: This sets the [priority](docs/guides/quotas.md#priorities-and-fair-shares) of pending tasks.
@@ -160,6 +162,7 @@ const deployKeys = (runsContainer: boolean) =>
     rollback_config: { field: 'rollback', ...objectOf(rollbackKeys) },
     'x-skein-autoscale': { read: readAutoscale },
     'x-skein-deadline': { read: readDuration },
+    'x-skein-group': { field: 'group', read: readText },
     'x-skein-min-running': { feeds: ['availability.minRunning', 'availability'], read: readCount },
     'x-skein-parallel': { feeds: ['mode.job.parallel'], read: readCount },
     'x-skein-priority': { field: 'priority', read: readInteger },

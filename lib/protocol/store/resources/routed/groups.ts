@@ -12,7 +12,8 @@ import { routedNetworksOf } from './queries.js'
 
 /** True if the service's replicas are members, unless there is only one. */
 export function mayBeMember(view: StoreView, service: Service): boolean {
-  return view.hasRoutedNetworks && supports(view.cluster, 'memberGroups') && keyOf(view, service) !== undefined
+  const isCandidate = view.hasRoutedNetworks || service.spec.group !== undefined
+  return isCandidate && supports(view.cluster, 'memberGroups') && keyOf(view, service) !== undefined
 }
 
 /** The services of this one's group, or undefined if it is in none. */
@@ -48,7 +49,7 @@ export function isRouted(view: StoreView, service: string, specVersion: number):
 
 /** During a rollout the replaced versions count too, because a new image may have a name that skein does not know. */
 function keyOf(view: StoreView, { id, spec, specVersion, rollout, kept = [] }: Service): string | undefined {
-  if (!isRouted(view, id, specVersion)) return undefined
+  if (spec.group === undefined && !isRouted(view, id, specVersion)) return undefined
   const replaced = rollout === undefined || hasEnded(rollout) ? [] : [lastGood(kept), kept.at(-1)]
   const specs = [spec, ...replaced.flatMap((each) => (each && view.spec(id, each.specVersion)?.source) ?? [])]
   const keys = specs.flatMap((each) => groupKeyOf(each) ?? [])

@@ -61,6 +61,7 @@ t.test('Compose keys for containers are translated into the service spec', async
     ['healthcheck: {x-skein-http: {port: 80}}', 'task.health', { http: { path: '/', port: 80 } }],
     ['deploy: {mode: replicated-job, replicas: 4, x-skein-parallel: 2}', 'mode', { job: { completions: 4, parallel: 2 } }],
     ['deploy: {mode: global-job, x-skein-schedule: "@daily"}', 'mode', { job: 'global', schedule: { cron: '@daily' } }],
+    ['deploy: {x-skein-group: pg}', 'group', 'pg'],
     ['deploy: {replicas: 3, x-skein-min-running: 2}', 'availability', { minRunning: 2 }],
     ['deploy: {rollback_config: {parallelism: 0, order: stop-first}}', 'rollback', { parallelism: 0, order: 'stop-first' }],
     ['gpus: all', 'task.resources.reserve.generic', { gpu: 'all' }],
