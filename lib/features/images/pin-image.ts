@@ -77,16 +77,17 @@ export async function findImagePin(
   // What the task's driver declares: it runs `images`, can use the built-in registry (`store`), or runs tasks on a `remote`
   // system.
   const abilities = abilitiesOf(driver, declarationsIn(store.view().nodes()))
-  // If the driver declares no abilities, its image need not be in a registry.
-  if (!abilities.images || abilities.isAssumed) return { spec }
-  const { registry } = parseImage(image)
+  if (!abilities.images) return { spec }
   const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
-  if (stored !== undefined && abilities.store) return { spec: { ...spec, task: stored } }
   if (stored !== undefined && abilities.remote) {
     // A remote driver cannot use the built-in registry, and an unrelated Docker Hub image of the same name must not run instead.
     const { path, why } = ownImageViolation(spec)
     throw invalidSpecError(path, why, image)
   }
+  if (stored !== undefined) return { spec: { ...spec, task: stored } }
+  // If the driver declares no abilities, its image need not be in a registry.
+  if (abilities.isAssumed) return { spec }
+  const { registry } = parseImage(image)
   if (isPinned(spec.task))
     return { spec: spec.task.localImage?.name === image ? spec : await withDigestChecked(deps, spec, image, namespace) }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
@@ -132,7 +133,10 @@ export async function findImagePin(
   const digest = pin?.image?.split('@')[1]
   const holders = Object.entries(pin?.localImage?.ids ?? {}).flatMap(([node, id]) => (id === '' ? [] : node))
   const leavesDigest = holders.length > 0 && digestOfTag(image, [currentTask?.image]) !== undefined
-  if (digest === undefined && !leavesDigest) return { spec: pinned }
+  // In containerd's image store, a pulled image looks like a local one until its registry confirms the digest.
+  const mayBePrivate =
+    holders.length > 0 && response?.type === 'denied' && unprovenDigests(withoutDigests(local, rebuilt)).length > 0
+  if (digest === undefined && !leavesDigest && !mayBePrivate) return { spec: pinned }
   const outcome =
     digest === undefined
       ? `is now the local image of ${holders.join(', ')}`

@@ -298,6 +298,16 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     await checkAbilities(t, suite, make, driver)
   })
 
+  await check('runs no other image in place of one that the cluster stores', async (t, make, driver) => {
+    const { image } = makeAssignment(suite, commands.sleep).spec
+    if (image === undefined || driver.abilities?.includes('remote')) return void t.ok(true, 'it gets no such image')
+    // The suite's image is the namesake. Nobody can supply the stored one.
+    const stored = `sha256:${'0'.repeat(64)}`
+    const localImage = { name: `${image.split('@')[0]}@${stored}`, ids: {}, stored }
+    const runs = await succeeds(async () => await (await make(commands.sleep, { localImage })).start(neverAborted))
+    t.ok(!runs, 'prepare or start rejects if `localImage.stored` cannot be read from `host.blobs`')
+  })
+
   await check('answers a ping while a unit runs, if it has this method', async (t, make, driver) => {
     await running(make, commands.sleep)
     t.equal(await driver.ping?.(neverAborted), undefined)
@@ -361,7 +371,15 @@ function makeAssignment(suite: DriverSuite, command: readonly string[], { id, ..
     id: id ?? `suite.${++taskCount}.1`,
     service: 'suite',
     slot: '1',
-    spec: { ...plainTask, driver: '', command, stopGraceMs: longMs, ...more, ...suite.spec?.(command) },
+    spec: {
+      ...plainTask,
+      driver: '',
+      command,
+      stopGraceMs: longMs,
+      ...more,
+      ...suite.spec?.(command),
+      ...(more.localImage && { image: more.localImage.name }),
+    },
     secrets: new Map(),
     configs: new Map(),
   }

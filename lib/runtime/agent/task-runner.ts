@@ -5,6 +5,7 @@
  * the driver's handle for its container, process or function. Each state is recorded before the next step, so that a restarted
  * agent knows which tasks may be running.
  */
+
 import { constants } from 'node:os'
 import { unreachable } from '../../base/assert.js'
 import { abortable } from '../../base/async/abort.js'
@@ -27,6 +28,7 @@ import { assignedOf, type TaskPayloads } from './driver-input.js'
 import type { GenericPool } from './generic-pool.js'
 import { earlyExitReason } from './health-rules.js'
 import type { LogCollector } from './retained-logs/collector.js'
+import { specFor } from './stored-image.js'
 import { TaskChecks, type TaskChecksOptions } from './task-checks.js'
 import {
   endsFromOutside,
@@ -329,7 +331,9 @@ export class TaskRunner {
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       const assigned = assignedOf(this.task, node, await this.#options.payloads(task, signal))
       // Tasks share their spec, so the driver gets a copy that it may change.
-      work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: copyInput(assigned.spec) }, signal))
+      work = invokeCallback('prepare', () =>
+        driver.prepare({ ...assigned, spec: copyInput(specFor(driver, assigned.spec)) }, signal),
+      )
       this.#setUnit(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
         return refused(

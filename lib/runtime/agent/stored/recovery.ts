@@ -10,6 +10,7 @@ import { type AssignedTask, reportedStates, type TaskReport } from '../../../pro
 import type { RuntimeDriver, Unit } from '../../drivers/driver.js'
 import { callDriver, type DriverCaller, requireMapByTask } from '../driver-calls.js'
 import { assignedOf } from '../driver-input.js'
+import { specFor } from '../stored-image.js'
 import { isStopWanted } from '../task-states.js'
 import type { StoredTask } from './task-db.js'
 
@@ -43,7 +44,13 @@ export async function recoverWith(
   const tasks = rows
     .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
     .map(({ task }) => assignedOf(structuredClone(task), node))
-  return await callDriver(driver, 'recover', async () => requireMapByTask('recover', await driver.recover?.(tasks)), caller)
+  return await callDriver(
+    driver,
+    'recover',
+    async () =>
+      requireMapByTask('recover', await driver.recover?.(tasks.map((task) => ({ ...task, spec: specFor(driver, task.spec) })))),
+    caller,
+  )
 }
 
 export function mayRun({ state }: TaskReport): boolean {
