@@ -8,6 +8,7 @@ import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../cont
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
+import { withRebootsExcused } from './reboots.js'
 
 /**
  * A problem with its start time. `scope` is its namespace, and is absent for the cluster itself. `causes` holds the ids of
@@ -51,7 +52,8 @@ const textCharsMax = 1_000
 const chainMax = 100
 
 export function findAll(context: ProblemContext, features: readonly ManagerFeature[]): readonly FoundProblem[] {
-  return features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(context)])
+  const found = features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(context)])
+  return withRebootsExcused(context, found)
 }
 
 /**

@@ -30,7 +30,7 @@ import { endOfTakeover, findTakeovers } from './of-takeovers.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
 import { endOfNarrowPath, endOfTunnel, findBrokenTunnels, findNarrowPaths } from './of-tunnels.js'
-import { findVotingConflict } from './of-voting.js'
+import { findMissingManager, findVotingConflict } from './of-voting.js'
 
 export const coreProblems = {
   finders: [
@@ -52,6 +52,7 @@ export const coreProblems = {
     findWebhook,
     findStateInMemory,
     findVotingConflict,
+    findMissingManager,
     findExpiringKeys,
     findSetAsideContainers,
   ],

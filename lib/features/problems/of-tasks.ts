@@ -209,7 +209,8 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotP
       ? (context.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
   // Chat notifications truncate a long remedy, so the option that restores the data comes first.
-  const hints = restoreHint(view, task, nowMs) + (task.observed === 'pending' ? ownerNodesHint(view, task, explanation) : '')
+  const hints =
+    restoreHint(view, task, nowMs) + (task.observed === 'pending' ? ownerNodesHint(view, task, explanation, nowMs) : '')
   const reason = `${name} is ${task.observed}${where}${explanation === task.observed || explanation === '' ? '' : `: ${explanation}`}`
   if (kind === 'pending' && lacksDocker(view.spec(task.service, task.specVersion)?.task.driver ?? '', view.nodes()))
     return { reason, remedy: `no node has Docker: ${noDockerAdvice()}`, ways: '' }

@@ -1,4 +1,4 @@
-/** Reports a problem in `skein status` when the managers were started with different values of the option `managers`. Pure. */
+/** Reports a problem in `skein status` when the managers disagree on their votes, or two vote where three could. Pure. */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -23,6 +23,27 @@ export function findVotingConflict({ view, voterIds = [] }: ProblemContext): rea
         `the most conservative value applies, which is ${mostConservative([...names.keys()])}`,
       ),
       remedy: 'restart them one at a time with the same value of the option managers, or of --managers',
+    },
+  ]
+}
+
+/** Two voters that keep their votes are worse than one. This state is left when a third manager is removed. */
+export function findMissingManager({ view, quorum }: ProblemContext): readonly FoundProblem[] {
+  const managers = [...view.managerNodes()]
+  const keepVotes = managers.some(({ process }) => (process?.managers ?? 'auto') !== 'auto')
+  if (quorum.voters !== 2 || managers.length !== 2 || !keepVotes) return []
+  const worker = [...view.nodes()].find(({ role, state, address }) => role === 'worker' && state === 'ready' && address !== '')
+  if (worker === undefined) return []
+  return [
+    {
+      id: 'voting/third',
+      kind: 'host',
+      severity: 'warning',
+      title: 'The cluster has only two managers',
+      detail: 'if either of them stops, nothing can be changed or replaced',
+      remedy: `run skein node promote ${worker.name}`,
+      // `skein server add` promotes one server after another.
+      graceMs: 10_000,
     },
   ]
 }

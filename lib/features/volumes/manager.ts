@@ -65,7 +65,7 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTranspor
       holdVolumes: (service: string) => holds.secure(service),
       dataFates: (services: readonly Service[], node: string) => fatesOf(deps, services, 'drain', node),
       dataHint: (task: Task, reason: string) =>
-        ownerNodesHint(store.view(), task, reason) + restoreHint(store.view(), task, store.time.peek()),
+        ownerNodesHint(store.view(), task, reason, store.time.peek()) + restoreHint(store.view(), task, store.time.peek()),
     },
     prepareSpec({ service, spec, context }) {
       return spec.task.image === undefined ? undefined : prepareData(deps, { service, spec, context })

@@ -158,3 +158,7 @@ export function isEphemeralWorker({ isEphemeral, role, becoming }: Pick<Node, 'i
 
 /** A host that has been off for longer is not rebooting. */
 export const rebootMs = 300_000
+
+export function isRebooting(node: Pick<Node, 'shutdownAtMs'> | undefined, nowMs: number): boolean {
+  return node?.shutdownAtMs !== undefined && nowMs < node.shutdownAtMs + rebootMs
+}

@@ -116,3 +116,29 @@ t.test('a host that shut down without a quorum is reported as rebooting, but not
   t.notMatch(await detail(), /rebooted or powered off/)
   heal()
 })
+
+t.test('a reboot is only a warning, until the host has stayed away for five minutes', async (t) => {
+  const inline = inlineDriver({ functions: { db: async ({ signal }) => void (await once(signal, 'abort')) } })
+  const driver: RuntimeDriver = { ...inline, name: 'disk', abilities: ['mounts'] }
+  const { client, nodes } = await startCluster(t, { options: { drivers: [driver], keepTasks: true, managers: 'all' } })
+  const task = { driver: 'disk', command: ['db'], mounts: [{ type: 'volume', source: 'data', target: '/data' } as const] }
+  await client.services.create({ name: 'db', task, placement: { constraints: ['node.name==m2'] } }, { wait: true })
+  await shutDown(nodes.find(({ name }) => name === 'm2') as TestNode)
+  await pass(60_000)
+  const { items } = await client.problems()
+  t.match(items, [{ title: 'Manager m2 is down', severity: 'warning', outage: true, detail: /db runs 0 of 1/ }])
+  t.notMatch(JSON.stringify(items), /critical|--empty/)
+  await pass(250_000)
+  t.match((await client.problems()).items, [{ title: 'Manager m2 is down', severity: 'critical' }])
+})
+
+t.test('two managers beside a worker are a problem, whose remedy ends it', async (t) => {
+  const { client, nodes } = await startCluster(t, { workers: 1, options: { managers: 'all' } })
+  await client.nodes.demote('m3')
+  const problem = async () => (await client.problems()).items.find(({ title }) => /only two managers/.test(title))
+  const { remedy } = await eventually('it is listed', problem)
+  const name = /^run skein node promote (\w+)$/.exec(remedy)?.[1] ?? ''
+  t.ok(nodes.some((each) => each.name === name))
+  await client.nodes.promote(name)
+  await eventually('it ends', async () => (await problem()) === undefined)
+})

@@ -69,7 +69,8 @@ function findQuorum(context: DoctorContext): Finding {
   if (!isLed || reachable - Number(losesVoter) < needed)
     return findingOf('quorum', '', [
       {
-        state: 'stop',
+        // A single server has no other node that could make its stop safe.
+        state: isLed && reachable === 1 && nodes.length === 1 && next === undefined ? 'watch' : 'stop',
         reason: { code: 'quorum-at-risk', reachable, voters, needed },
         remedy: quorumRemedy(context, isLed),
       },

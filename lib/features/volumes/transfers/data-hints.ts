@@ -7,7 +7,7 @@ import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'
 import { bindCommand, describeData, shellName, waitsForData } from '../../../model/data/volume.js'
 import { unknownNode } from '../../../model/legacy-text/markers.js'
-import { rebootMs } from '../../../model/nodes/node.js'
+import { isRebooting } from '../../../model/nodes/node.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { newestBackupOf, restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
@@ -19,7 +19,7 @@ import { holdsOn } from '../disks/holds.js'
  * Names the nodes with the task's data, unless `reason` already does. For a task that waits for such a node, adds the commands
  * that unblock it.
  */
-export function ownerNodesHint(view: StoreView, task: Task, reason: string): string {
+export function ownerNodesHint(view: StoreView, task: Task, reason: string, nowMs: number): string {
   const isPending = task.observed === 'pending'
   const owners = isPending ? volumeOwnersFor(view, task) : volumeOwnersOfTask(view, task)
   // `isLost` marks a volume whose data has yet to be restored after a disaster recovery.
@@ -36,6 +36,7 @@ export function ownerNodesHint(view: StoreView, task: Task, reason: string): str
     return `${hints.join('')}; the backup does not say where the data is: name its node with \`${bindCommand(stuck.volume)}\`, with --empty to start without it`
   if (away === undefined)
     return `${hints.join('')}; bring the data together with \`skein volume move ${shellName(stuck.volume)} --to ${owners[0]?.nodeName}\``
+  if (isRebooting(view.node(away.node), nowMs)) return `${hints.join('')}; wait for ${away.nodeName} to boot`
   if (view.node(away.node)?.state === 'ready')
     return `${hints.join('')}; run \`skein node activate ${away.nodeName}\`, or move the data with \`skein volume move ${shellName(stuck.volume)} --to NODE\``
   const isDown = (view.node(stuck.node)?.state ?? 'down') === 'down'
@@ -49,10 +50,9 @@ export function ownerNodesHint(view: StoreView, task: Task, reason: string): str
  */
 export function restoreHint(view: StoreView, task: Task, nowMs: number): string {
   for (const { volume, node } of volumeOwnersOfTask(view, task)) {
-    const { state = 'down', shutdownAtMs = Number.NEGATIVE_INFINITY } = view.node(node) ?? {}
-    const isDown = state === 'down'
+    const isDown = (view.node(node)?.state ?? 'down') === 'down'
     // The data of a rebooting host is about to return, and a restore would replace it with older data.
-    if (isDown && nowMs < shutdownAtMs + rebootMs) continue
+    if (isDown && isRebooting(view.node(node), nowMs)) continue
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
     const source = [...view.dataCopies()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')

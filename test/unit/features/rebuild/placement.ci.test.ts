@@ -187,7 +187,7 @@ t.test('no task gets a node before its data, even if a node has the old name', a
   t.strictSame(running(), ['web'])
   const [task] = cluster.tasks('db0000000000')
   t.match(task && waitsFor(cluster.tables, task, () => 0, 0), /waits for its directory \/d to return from the backup/)
-  t.match(task && ownerNodesHint(cluster.tables, task, ''), /^; the command with --restore brings the data/)
+  t.match(task && ownerNodesHint(cluster.tables, task, '', 0), /^; the command with --restore brings the data/)
   arrive('va', 'h1')
   t.strictSame(running(), ['everywhere', 'web'])
   arrive('/d@db.1', 'h1')

@@ -69,6 +69,16 @@ t.test('once data has been used, a task waits if it is missing or was replaced',
     [{ mark: 'id:2' }, present(), /is not the one that had the data/],
     [{ mark: 'labels:1 created:5' }, present({ mark: 'labels:1 created:6' }), /is not the one/],
     [{ mark: 'labels:1 inode:3' }, present({ mark: 'labels:1 created:6' }), /^go, marked labels:1 created:6$/],
+    // The engine `e` has moved its data from the directory `a` to `b`. The engine `f` has begun anew.
+    [{ mark: 'labels:1 created:5 root:e/a' }, present({ mark: 'labels:1 created:6 root:e/b' }), /^go, marked/],
+    [{ mark: 'labels:1 created:5 root:e/a' }, present({ mark: 'labels:2 created:6 root:e/b' }), /is not the one/],
+    [{ mark: 'labels:1 created:5 root:e/a' }, present({ mark: 'labels:1 created:6 root:e/a' }), /is not the one/],
+    [{ mark: 'labels:1 created:5 root:e/a' }, present({ mark: 'labels:1 created:6 root:f/b' }), /is not the one/],
+    [
+      { mark: 'labels:1 created:5' },
+      present({ mark: 'labels:1 created:6 root:e/b' }),
+      /if it is a copy .* `skein volume bind data h0`/,
+    ],
     [{}, present(), /^go, marked id:1$/],
     [{ awaits: 'creation' }, missing, /^go$/],
     [{ mark: 'id:1' }, present({ writers: ['backup'] }), /^go$/],
@@ -161,14 +171,14 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   cluster.apply({ op: 'node.update', id: owner, availability: 'drain' })
   cluster.settleWithin(10_000)
   t.match(
-    ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
+    ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, '', 0),
     /`skein node activate n\d`, or .*volume move data --to NODE`$/,
   )
   cluster.apply({ op: 'node.update', id: owner, availability: 'active' })
   cluster.nodeState(owner, 'down')
   cluster.settleWithin(10_000)
   t.match(
-    ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
+    ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, '', 0),
     /bring n\d back, or .*volume bind data NODE`, with --empty/,
   )
   cluster.apply(...rebindOps(cluster.tables, bind))

@@ -15,13 +15,15 @@ const rows = [...virtualRows, ...dataRows, ...hostRows, ...socketRows, ...acmeRo
 
 const topicsWithoutRow = {
   'print no command':
-    'dial duplicate ports reach proxy blobs writers backupPause snapshotPause snapshotSpace keeper memory voting backupScript appHeap dataMemory jobStorage',
+    'dial duplicate ports reach proxy blobs writers backupPause snapshotPause snapshotSpace keeper memory backupScript appHeap dataMemory jobStorage',
+  'are followed in host-shutdown.test.ts': 'voting',
   'need an engine': 'container tunnel mtu unsaved missedData disk volumeBytes namespace purge',
 }
 
 /** Remedies without a row, as the source has them. */
 const remediesWithoutRow: Readonly<Record<string, RegExp>> = {
   'needs an engine': /skein compose start|network set-mtu|give the data up|give the data back|give it up with skein node rm/,
+  'is followed in host-shutdown.test.ts': /^run skein node promote/,
   "is listed as a part of the service's problem with its tasks": /says why no task runs/,
 }
 
