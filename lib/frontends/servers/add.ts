@@ -189,7 +189,12 @@ async function findCluster(
   servers: readonly InspectedServer[],
   o: AddOptions,
 ): Promise<{ cluster?: ServerPlanInput['cluster']; outage?: Error }> {
-  const members = servers.filter(({ info }) => info.identity?.cluster && (o.context?.targets.includes(info.target) ?? true))
+  // A server whose address has changed is known by its node's id.
+  const isOfContext = ({ target, identity }: InspectedServer['info']): boolean =>
+    o.context === undefined ||
+    o.context.targets.includes(target) ||
+    Object.values(o.context.nodes ?? {}).includes(identity?.node ?? '')
+  const members = servers.filter(({ info }) => info.identity?.cluster && isOfContext(info))
   const managers = members.filter(({ info }) => info.identity?.role === 'manager')
   const running = managers.find(({ info }) => info.unit?.isActive)
   const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.info ?? {}
@@ -201,7 +206,9 @@ async function findCluster(
     rejectOldManagers(managers)
     return { cluster: { id: identity?.cluster, nodes: undefined } }
   }
-  await using client = await connectTo(o.context ?? (await borrowKey(running as InspectedServer, o)), o).catch((error: Error) => {
+  const targets = [...new Set([...members.map(({ info }) => info.target), ...(o.context?.targets ?? [])])]
+  const context = o.context && { ...o.context, targets: o.context.targets.length === 0 ? [] : targets }
+  await using client = await connectTo(context ?? (await borrowKey(running as InspectedServer, o)), o).catch((error: Error) => {
     rejectOldManagers(managers, error)
     const hint = "\nif the context's cluster is gone, or these servers are for another, add --new-context NAME"
     throw Object.assign(error, { message: error.message + (managers.length === 0 ? hint : '') })

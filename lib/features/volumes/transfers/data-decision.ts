@@ -67,19 +67,23 @@ function evaluateUsed({ binding: { name, mark }, here: { nodeName, inspection } 
   // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.
   if (mayBeSame(mark, inspection.mark) || (isPath(name) && !inspection.isEmpty)) return { type: 'go', mark: inspection.mark }
   return wait(
-    `the ${describeData(name)} on ${nodeName} is not the one that had the data; run \`skein volume import ${shellName(name)} FILE --force\`, or restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
+    `the ${describeData(name)} on ${nodeName} is not the one that had the data; if it is a copy of that data, run \`${command}\`; otherwise run \`skein volume import ${shellName(name)} FILE --force\`, or start with what it holds with \`${command} --empty\``,
   )
 }
 
 /**
  * A mark is a space-separated list of `kind:value` items. Only the kinds in both marks are compared, because an upgrade of the
- * engine, or a change of the peer's permissions, changes which are available.
+ * engine, or a change of the peer's permissions, changes which are available. `root:ENGINE/DIRECTORY` shows that
+ * the engine's data was copied to another directory, which only the labels survive.
  */
 export function mayBeSame(mark: string | undefined, found: string): boolean {
-  const kindOf = (word: string): string | undefined => word.split(':')[0]
-  return (mark?.split(' ') ?? []).every((word) =>
-    found.split(' ').every((other) => other === word || kindOf(other) !== kindOf(word)),
-  )
+  const itemsOf = (text = ''): ReadonlyMap<string, string> =>
+    new Map(text.split(' ').map((item) => [item.split(':')[0] as string, item]))
+  const [was, now] = [itemsOf(mark), itemsOf(found)]
+  const [oldRoot, newRoot] = [was.get('root'), now.get('root')]
+  const isRootMoved = oldRoot !== newRoot && oldRoot?.split('/')[0] === newRoot?.split('/')[0]
+  const kinds = isRootMoved ? ['labels'] : [...was.keys()].filter((kind) => kind !== 'root')
+  return kinds.every((kind) => (now.get(kind) ?? was.get(kind)) === was.get(kind))
 }
 
 function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQuery): DataDecision {

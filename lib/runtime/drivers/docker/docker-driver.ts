@@ -578,6 +578,7 @@ export class DockerDriver {
     // The operator may have removed a container that was set aside.
     this.#sweeper.isDue ||= this.retained.ledger.setAside().length > 0
     if (this.#isRecovering || this.#watch.info === undefined) return
+    void this.#tracked(this.#networks.dns.refresh())
     if (this.#running.size > 0) this.#findPaused().catch(() => {}) // the next check tries again
     if (this.#sweeper.isDue) void this.#tracked(this.#sweeper.sweep())
     else void this.#tracked(this.retained.stopUnclaimed().catch(this.#sweeper.later))

@@ -2,7 +2,7 @@
  * Inspects volumes and host paths on this node: whether they exist, and which containers other than the node's own write to them.
  * Each result has a `mark`, a fingerprint that changes if the volume or directory is deleted and created again.
  */
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { BigIntStats } from 'node:fs'
 import { opendir, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
@@ -56,7 +56,9 @@ async function inspectVolume(engine: Engine, name: string, cluster: string, sign
   if (!isOnNodeDisk({ driver: volume.Driver, driverOptions: volume.Options ?? {} })) return unknown
   // Only root may look into the engine's directory.
   const directory = await stat(posix.dirname(volume.Mountpoint), { bigint: true }).then(inodeMark, () => undefined)
-  const mark = markOf(volume, await engine.version(signal), directory)
+  const own = markOf(volume, await engine.version(signal), directory)
+  const root = own.includes(' ') ? await dataRootMark(engine, volume, signal) : undefined
+  const mark = root === undefined ? own : `${own} ${root}`
   return { state: 'present', mark, isEmpty: false, isOurs: volume.Labels?.[volumeLabel.cluster] === cluster }
 }
 
@@ -71,11 +73,31 @@ export function markOf(
   directory: string | undefined,
 ): string {
   const pairs = Object.entries(Labels ?? {}).map(([key, value]) => `${key}=${value}`)
-  const labels = `labels:${createHash('sha256').update(pairs.sort().join('\n')).digest('hex').slice(0, 16)}`
+  const labels = `labels:${shortHash(pairs.sort().join('\n'))}`
   if (Labels?.[volumeLabel.id] !== undefined) return labels
   const seconds = Math.floor(Date.parse(CreatedAt) / 1000)
   const birth = Number.isNaN(seconds) || /^2[0-3]\./.test(Version) ? directory : `created:${seconds}`
   return birth === undefined ? labels : `${labels} ${birth}`
+}
+
+const rootMarks = new WeakMap<Engine, { readonly place: string; readonly mark: string }>()
+
+/**
+ * Names the engine, and the directory that has its data. A copy of that directory keeps the engine's id, but gives every volume
+ * another creation time.
+ */
+async function dataRootMark(engine: Engine, { Mountpoint }: Inspected, signal: AbortSignal): Promise<string | undefined> {
+  const place = await stat(posix.resolve(Mountpoint, '../../..'), { bigint: true }).then(inodeMark, () => undefined)
+  if (place === undefined) return undefined
+  if (rootMarks.get(engine)?.place !== place) {
+    const { ID = '' } = await engine.read<EngineIdentity>('/info', { signal })
+    rootMarks.set(engine, { place, mark: `root:${shortHash(ID)}/${shortHash(place)}` })
+  }
+  return rootMarks.get(engine)?.mark
+}
+
+function shortHash(text: string): string {
+  return hash('sha256', text).slice(0, 16)
 }
 
 /** Includes the creation time, because file systems reuse inode numbers at once. */

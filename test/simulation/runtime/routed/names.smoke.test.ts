@@ -96,6 +96,17 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof query
     ['1.0.1.10.in-addr.arpa', app, [ready, { slot: 1 }]],
     `shop_db.1.${db}.1.1`,
   ],
+  [
+    "it gives a host name that is also the service's, if that resolves to this address alone",
+    ['1.0.1.10.in-addr.arpa', app, [{ hostname: 'db' }], { isDnsrr: true }],
+    'db',
+  ],
+  ['but not one that resolves to a virtual address', ['1.0.1.10.in-addr.arpa', app, [{ hostname: 'db' }]], `shop_db.1.${db}.1.1`],
+  [
+    'or to other replicas too',
+    ['1.0.1.10.in-addr.arpa', app, [{ hostname: 'db' }, ready], { isDnsrr: true }],
+    `shop_db.1.${db}.1.1`,
+  ],
   ['a shared address is listed once', ['tasks.db', db, [ready, successor]], '1'],
   ['it keeps its host name', ['1.0.1.10.in-addr.arpa', app, [ready, successor]], 'db-1'],
   ['which is that of the running task', ['1.0.1.10.in-addr.arpa', app, [ready, { ...successor, hostname: 'new' }]], 'db-1'],

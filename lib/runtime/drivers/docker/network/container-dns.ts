@@ -13,7 +13,7 @@ import { hasDevice } from '../../net-tools.js'
 import type { ContainerPhase } from '../container-unit.js'
 import type { NetworkAttachment, NetworkUser } from '../create-body.js'
 import { type EngineInfo, hiddenBridgesReason, hidesBridges } from '../engine-watch.js'
-import { hostDns, planOptions, planServers } from './host-dns.js'
+import { type HostDns, hostDns, planOptions, planServers } from './host-dns.js'
 import { hasOnlyInternalNetworks } from './resolv-conf.js'
 
 export interface ContainerDnsConfig {
@@ -22,11 +22,19 @@ export interface ContainerDnsConfig {
   readonly dnsOptions?: readonly string[] | undefined
 }
 
+interface JoinedContainer {
+  /** As the node's server last got it. */
+  container: NamedContainer
+  readonly networks: readonly NetworkAttachment[]
+  /** Where the node forwards this container's other queries, given the host's present resolvers. */
+  readonly forwardToFor: (host: HostDns) => readonly string[]
+}
+
 export class ContainerDns {
   /** Why containers find only the containers of this node. */
   blocker: string | undefined
   readonly #host: DriverHost
-  readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly NetworkAttachment[] }>()
+  readonly #joined = new Map<string, JoinedContainer>()
   readonly #needsAliases: (network: string) => boolean
   readonly #allowsUnisolated: boolean
 
@@ -56,13 +64,15 @@ export class ContainerDns {
     // For names outside the cluster, the container queries the `next` servers itself, and the node forwards to `forwardTo`. The
     // default bridge (`isShared`) lacks Docker's embedded resolver, so no fallback server may be listed there: musl queries all
     // servers at once and takes the first response.
-    const { next, forwardTo } = bridges[0].isShared
-      ? { next: [], forwardTo: host.servers }
-      : planServers(servers, isInternal, host)
-    const dnsServers = [dnsAddressOf(bridges[0]), ...next]
-    // If the host's resolvers have changed since the container was created, the node forwards queries to the new ones.
-    const isOutdated = present !== undefined && !isInternal && !isDeepStrictEqual(present, dnsServers)
-    const container = { service: task.service, bridges, forwardTo: isOutdated ? host.servers : forwardTo }
+    const { isShared } = bridges[0]
+    const planFor = (host: HostDns) => (isShared ? { next: [], forwardTo: host.servers } : planServers(servers, isInternal, host))
+    const dnsServers = [dnsAddressOf(bridges[0]), ...planFor(host).next]
+    const forwardToFor = (host: HostDns): readonly string[] => {
+      const { next, forwardTo } = planFor(host)
+      // If the host's resolvers have changed since the container was created, the node forwards queries to the new ones.
+      return isInternal || isDeepStrictEqual(present ?? dnsServers, [dnsServers[0], ...next]) ? forwardTo : host.servers
+    }
+    const container = { service: task.service, bridges, forwardTo: forwardToFor(host) }
     const byAliases = networks.map((network) => ({ ...network, needsAliases: true }))
     try {
       // The peer cannot reach the bridges of Podman, Docker Desktop or a rootless engine.
@@ -88,7 +98,7 @@ export class ContainerDns {
       this.#report(messageOf(cause))
       return { networks: byAliases }
     }
-    this.#joined.set(task.id, { container, networks })
+    this.#joined.set(task.id, { container, networks, forwardToFor })
     this.#report(undefined)
     if (present !== undefined && present[0] !== dnsServers[0]) {
       this.#host.logger.warn({ task: task.id }, 'a container finds only the services of this node until it is recreated')
@@ -114,13 +124,32 @@ export class ContainerDns {
   entered(task: string, phase: ContainerPhase): void {
     const joined = this.#joined.get(task)
     if (joined === undefined) return
-    const { container, networks } = joined
-    if (typeof phase === 'string') return void this.#set(task, { ...container, isStarting: phase === 'starting' })
+    const { service, bridges, forwardTo } = joined.container
+    const { networks } = joined
+    const update = (state: Partial<NamedContainer>): Promise<void> => {
+      joined.container = { service, bridges, forwardTo, ...state }
+      return this.#set(task, joined.container)
+    }
+    if (typeof phase === 'string') return void update({ isStarting: phase === 'starting' })
     const addresses = networks.flatMap(({ name, bridge }) => {
       const address = phase.NetworkSettings.Networks[name]?.IPAddress
       return bridge && address ? [[bridge.device, address] as const] : []
     })
-    void this.#set(task, { ...container, running: { pid: phase.State.Pid, addresses: Object.fromEntries(addresses) } })
+    void update({ running: { pid: phase.State.Pid, addresses: Object.fromEntries(addresses) } })
+  }
+
+  /** Follows a change of the host's resolvers, which running containers would never learn. Never rejects. */
+  async refresh(): Promise<void> {
+    if (this.#joined.size === 0) return
+    const host = await hostDns()
+    // The file is empty for a moment while a program rewrites it.
+    if (host.servers.length === 0) return
+    for (const [task, joined] of this.#joined) {
+      const forwardTo = joined.forwardToFor(host)
+      if (isDeepStrictEqual(forwardTo, joined.container.forwardTo)) continue
+      joined.container = { ...joined.container, forwardTo }
+      await this.#set(task, joined.container)
+    }
   }
 
   /** Never rejects. */

@@ -18,7 +18,8 @@ export class RoutedNames {
   readonly #taskNames = new Map<CatalogTask, string>()
   /** `#` stands for the slot. */
   readonly #dottedHostnames = new Set<string>()
-  readonly #serviceNames: ReadonlyMap<string, unknown>
+  readonly #serviceNames: ReturnType<typeof namesOn>
+  readonly #catalog: Catalog
 
   /** @param services Those on the network. */
   constructor(
@@ -28,6 +29,7 @@ export class RoutedNames {
   ) {
     this.#network = network
     this.subnet = subnet
+    this.#catalog = catalog
     this.#serviceNames = namesOn(
       network,
       services.map(({ hostname: _, ...service }) => service),
@@ -76,8 +78,13 @@ export class RoutedNames {
   /** A name that resolves to the task's address and no other, because servers confirm a reverse lookup that way. */
   nameOf(task: CatalogTask): string | undefined {
     const hostname = task.routed?.hostname ?? ''
-    const isUnique = this.tasksNamed(hostname).every((other) => this.addressOf(other) === this.addressOf(task))
-    return isUnique && !this.isServiceName(hostname) && isDnsName(hostname) ? hostname : this.#taskNames.get(task)
+    const isHere = (other: CatalogTask): boolean => this.addressOf(other) === this.addressOf(task)
+    // A service's name wins over a host name. With `dnsrr`, it resolves to the addresses of its tasks.
+    const services = this.#serviceNames.get(hostname) ?? []
+    const isOfTask = ({ id, isDnsrr, isAlwaysProxied }: CatalogService): boolean =>
+      id === task.service && isDnsrr === true && !isAlwaysProxied && this.#catalog.tasksOf(id).every(isHere)
+    const isUnique = this.tasksNamed(hostname).every(isHere) && services.every(isOfTask)
+    return isUnique && isDnsName(hostname) ? hostname : this.#taskNames.get(task)
   }
 }
 

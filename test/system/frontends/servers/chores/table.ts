@@ -42,6 +42,15 @@ const nativeRule = (rule: string) => ({
 const managedLink = `[ -e /sys/class/net/lan0 ] || { ip link add lan0 type veth peer name lan1; ip link set lan1 up; }
   printf '[Match]\\nName=lan0\\n' >/etc/systemd/network/lan.network; systemctl start systemd-networkd`
 
+const moveDataRoot = `systemctl stop docker.socket docker; cp -a /var/lib/docker /var/lib/docker-new; mv /var/lib/docker /var/lib/docker-old
+  echo '{ "data-root": "/var/lib/docker-new" }' >/etc/docker/daemon.json; systemctl start docker`
+/** The containers' resolver does not know the name. The script fails unless they come to ask the new one. */
+const replaceResolver = `ip addr add 10.78.0.53/32 dev lo; echo 'payments.test 10.78.0.1' >/etc/dnsd.conf
+  systemd-run busybox dnsd -i 10.78.0.53; echo nameserver 10.78.0.53 >/etc/resolv.conf
+  for id in ${one('web')}; do
+    timeout 60 sh -c "until docker exec $id /busybox nslookup -type=a payments.test | grep -F 10.78.0.1; do sleep 1; done"
+  done`
+
 export const chores = {
   prunes: [
     { name: 'docker container prune', does: 'docker container prune --force' },
@@ -83,6 +92,7 @@ export const chores = {
       undo: liveRestore(false),
     },
     { name: "an update of Docker's packages", does: `${install('docker.io', 'containerd')}; systemctl restart docker` },
+    { name: 'a moved data root', does: moveDataRoot },
     { name: 'a reboot', does: ({ servers }) => servers.shutDown(1).then(() => servers.up(1)) },
     existsSync(newestEngine)
       ? { name: 'an upgrade to the newest engine', does: upgradeEngine }
@@ -94,6 +104,8 @@ export const chores = {
     { name: 'systemctl restart systemd-networkd', does: `${managedLink}; systemctl restart systemd-networkd` },
     { name: 'networkctl reconfigure', does: `${managedLink}; networkctl reconfigure lan0` },
     { name: 'a changed resolv.conf', does: 'echo nameserver 10.77.0.254 >/etc/resolv.new; mv /etc/resolv.new /etc/resolv.conf' },
+    { name: 'a retired resolver', does: replaceResolver },
+    { name: 'a new address', does: changeAddress },
     { name: 'sysctl --system', does: 'sysctl --system || true' }, // a container may set only the network's keys
     {
       name: 'a native nftables rule with a mark, then a crash',
@@ -134,6 +146,24 @@ async function upgradeEngine(server: ShopServer): Promise<void> {
   for (const name of programs) await server.servers.copy(1, `${newestEngine}/${name}`, '/root/')
   await server.run(`systemctl stop docker.socket docker containerd
     for name in ${programs.join(' ')}; do mv $name "$(command -v $name)"; done; systemctl start containerd docker`)
+}
+
+/** Follows the manual for another address, and again for the way back. */
+async function changeAddress(server: ShopServer): Promise<void> {
+  const ssh = `ssh -F ${server.servers.sshConfig} -o ConnectTimeout=2`
+  for (const [from, to] of [
+    [1, 4],
+    [4, 1],
+  ]) {
+    const change = `ip addr flush dev eth0; ip addr add 10.77.0.${to}/24 dev eth0; ip route add default via 10.77.0.254`
+    const { code, stderr } = await server.type(
+      `${ssh} root@h${from} "systemd-run --on-active=1 --timer-property=AccuracySec=100ms sh -c '${change}'" &&
+      timeout 60 sh -c 'until ${ssh} root@h${to} true; do sleep 1; done' &&
+      skein server add admin@h${to} --yes --ssh-config ${server.servers.sshConfig} && skein node ls`,
+      'swarm',
+    )
+    if (code !== 0) throw new Error(`the context does not follow the server to h${to}: ${stderr}`)
+  }
 }
 
 /** When a user's last session ends, logind ends the user's processes, and deletes the user's shared memory. */
