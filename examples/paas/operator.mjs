@@ -5,14 +5,30 @@ export async function suspend(admin, name) {
   const tenant = await tenantOf(admin, name)
   // The keys go first, because each of them could start the apps again.
   for (const { id } of (await tenant.access.list()).items) await tenant.access.revoke(id)
-  for (const stack of (await tenant.stacks.list()).items) await tenant.stacks.stop(stack.name)
+  // A one-off command cannot be stopped and started again.
+  for (const { id, spec } of (await tenant.services.list()).items)
+    if (spec.labels?.['skein.one-off'] !== undefined) await tenant.services.remove(id, { wait: true })
+  const running = (await tenant.services.list()).items.filter(({ stopped }) => stopped === undefined).map(({ id }) => id)
+  // Recorded before the first stop, so that an interrupted call can be repeated.
+  await admin.kv.put(suspendedKey(name), JSON.stringify([...new Set([...(await suspendedServices(admin, name)), ...running])]))
+  for (const id of running) await tenant.services.stop(id, { wait: true })
 }
 
 /** Returns the tenant's new token, because a revoked key never works again. It does not wait for the apps, which may be broken. */
 export async function resume(admin, name) {
   const tenant = await tenantOf(admin, name)
-  for (const stack of (await tenant.stacks.list()).items) await tenant.stacks.start(stack.name, { wait: false })
+  const suspended = await suspendedServices(admin, name)
+  for (const { id } of (await tenant.services.list()).items) if (suspended.includes(id)) await tenant.services.start(id)
+  await admin.kv.delete(suspendedKey(name))
   return await createToken(admin, name)
+}
+
+const suspendedKey = (name) => `paas/suspended/${name}`
+
+/** The ids of the services that `suspend` has stopped. Those that the tenant had stopped are not among them. */
+async function suspendedServices(admin, name) {
+  const entry = await admin.kv.get(suspendedKey(name))
+  return entry === undefined ? [] : JSON.parse(String(entry.value))
 }
 
 /** A token is an access key without the managers' addresses. */

@@ -51,12 +51,18 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
 
   t.match(await addUsage(peer, 'bob'), { untilMs: Number, cpuSeconds: 0, memoryByteSeconds: 0, requests: 0 })
   await t.rejects(suspend(peer, 'default'), /default is not a tenant/)
+  const ofAda = peer.namespace('ada')
+  await ofAda.services.create({ name: 'old', task: { command: ['sleep', '600'] }, mode: { replicas: 0 } })
+  await ofAda.services.stop('old')
+  const command = await ofAda.services.run('app_web', ['sleep', '600'])
   await suspend(peer, 'ada')
+  await t.rejects(ofAda.services.get(command.name), { code: 'ERR_SKEIN_NOT_FOUND' })
   t.match(await peer.namespace('ada').services.get('app_web'), { running: 0, stopped: Object })
   t.match(await request('PUT', '/app', token, file('')), { status: 401 }, 'a suspended tenant cannot start its app again')
   t.match(await request('GET', '/logs/web', other), { status: 404 }, 'the other tenant keeps its key')
   token = await resume(peer, 'ada')
   await peer.namespace('ada').services.wait('app_web')
+  t.ok((await ofAda.services.get('old')).stopped, 'what the tenant had stopped stays stopped')
   t.match(await request('GET', '/logs/web', token), { status: 200 })
 
   await peer.namespace('ada').kv.put('left', 'behind')
