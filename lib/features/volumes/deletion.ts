@@ -34,11 +34,15 @@ export async function rejectOfflineNodes(
   ]
   const targets = engines.nodes().filter(({ id }) => owners.some(({ node }) => node === id))
   const responded = new Set((await engines.callAll(targets, 'listVolumes', {}, 2 * lookUpMs)).map(({ node }) => node.id))
-  const lines = owners.flatMap(({ node, nodeName, what }) =>
-    responded.has(node) ? [] : `${what} is on ${nodeName}, which is offline`,
+  const silent = owners.filter(({ node }) => !responded.has(node))
+  const lacksStore = (id: string, node = view.node(id)): boolean => node?.state === 'ready' && engineDriverOf(node) === undefined
+  const lines = silent.map(
+    ({ node, nodeName, what }) =>
+      `${what} is on ${nodeName}, ${lacksStore(node) ? 'whose drivers cannot delete volumes' : 'which is offline'}`,
   )
+  const cure = silent.every(({ node }) => lacksStore(node)) ? '' : 'bring the node back, or '
   if (lines.length === 0) return
-  const message = `${lines.join('; ')}; bring the node back, or remove the stack without its volumes; nothing was removed`
+  const message = `${lines.join('; ')}; ${cure}remove the stack without its volumes; nothing was removed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
 }
 

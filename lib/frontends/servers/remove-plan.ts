@@ -71,7 +71,9 @@ function otherClusterOf(
 
 function boundDataBlockers({ target, node }: LeavingServer, { volumes, staying, force }: ServerRemoval): unknown[] {
   if (node === undefined || (force && (staying.length === 0 || node.state === 'down'))) return []
-  const to = staying.find(({ state, availability }) => state === 'ready' && availability === 'active')
+  // Among several nodes, only the user knows which one the service's constraints and other members allow.
+  const [only, ...others] = staying.filter(({ state, availability }) => state === 'ready' && availability === 'active')
+  const to = others.length === 0 ? only : undefined
   const hintOf = ({ name, namespace }: ServerRemoval['volumes'][number]): string => {
     const command = (...args: string[]) =>
       commandText(['skein', 'volume', ...args, ...(namespace ? ['--namespace', namespace] : [])])

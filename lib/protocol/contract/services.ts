@@ -136,8 +136,8 @@ export interface Services extends ServiceRollouts {
   remove(ref: ServiceRef, o?: WaitingCall): Promise<void>
   /**
    * Reads the service's spec, calls `change` with it, and writes the result. If the service was changed concurrently, `change` is
-   * called again with the newer spec, so it should have no side effects. It gets its own copy, which it may edit and return. It
-   * must not be async.
+   * called again with the newer spec, so it should have no side effects. It must not be async. The spec is
+   * typed as read-only, but it is a copy, so JavaScript may edit and return it.
    * @throws ERR_SKEIN_NOT_FOUND (the service, or a secret, config or network in the spec), ERR_SKEIN_AMBIGUOUS,
    *   ERR_SKEIN_VERSION_CONFLICT (after ten concurrent changes), ERR_SKEIN_PRECONDITION (the service is stopped, or its new image
    *   cannot be resolved), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting),

@@ -179,6 +179,8 @@ export type StackSource = StackFromFiles | StackFromText | { readonly loaded: Lo
 export interface StackFromFiles {
   /** A stack file, or several: a later file adds to the earlier ones, and wins. Relative paths in them start at the first one. */
   readonly file: string | readonly string[]
+  /** A source has either `file` or `text`. */
+  readonly text?: undefined
   /** Services are called `NAME_service`. Default: COMPOSE_PROJECT_NAME, the file's `name`, or the name of its directory. */
   readonly name?: string | undefined
   /** Variables for `${NAME}`, which win over the `.env` beside the first file. Default: none; pass `process.env` for the shell's. */
@@ -197,6 +199,8 @@ export interface StackFromText {
   readonly name: string
   /** The YAML of a stack file, or of several to be merged. Messages call them `compose.yaml`, `compose-2.yaml` and so on. */
   readonly text: string | readonly string[]
+  /** A source has either `text` or `file`. */
+  readonly file?: undefined
   /** Variables for `${NAME}`, which win over a `.env` in `files`. A variable that has neither a value nor a default is refused. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
   /** The files that the text refers to, by their paths: `.env`, env files, secrets, includes, mounts, and the sources of builds. */

@@ -31,12 +31,13 @@ export async function* accessTask(
   yield* callTask(node.id, taskId(task), request, signal)
 }
 
-/** A service's name stands for its first running task. */
+/** A service's name stands for its first running task, or else for one that runs but is not healthy yet. */
 function runningTask(view: StoreView, visibility: Visibility, ref: string): Task {
   const service = view.serviceByName(ref, visibility.namespace)
   if (service === undefined) return findTask(namespaceView(view, visibility), ref)
-  for (const task of view.tasksOfService(service.id))
-    if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
+  for (const state of ['running', 'starting'])
+    for (const task of view.tasksOfService(service.id))
+      if (task.observed === state && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
   throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {
     what: 'task is not running',
     reason: 'task-not-running',

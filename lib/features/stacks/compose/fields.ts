@@ -38,7 +38,10 @@ export function readMap(field: YamlField, honoured: KeyReaders, known: IgnoredKe
       if (!isNothing(value)) reportNoEffect(child, known[key] as string, diagnostics)
     } else if (!key.startsWith('x-') || key.startsWith('x-skein-')) {
       const meant = meantWord(key, [...Object.keys(honoured), ...Object.keys(known)])
-      const hint = meant === undefined ? 'remove it, or begin it with `x-`' : `did you mean \`${meant}\`?`
+      const cure = key.startsWith('x-')
+        ? 'remove it, because `x-skein-` is reserved for skein'
+        : 'remove it, or begin it with `x-`'
+      const hint = meant === undefined ? cure : `did you mean \`${meant}\`?`
       diagnostics.problems.push({ path: child.path, line, why: `unknown key; ${hint}` })
     }
   }

@@ -60,7 +60,8 @@ export async function planPayloads(
     const matches = await Promise.all(candidates.map(({ id }) => hasSameData(flow, { kind, id }, payload.data)))
     const same = candidates[matches.indexOf(true)]
     const [newest] = generations
-    if (newest === undefined && stored.some(({ name }) => name === payload.name)) throw nameTakenError(kind, payload.name)
+    const namesake = newest === undefined ? stored.find(({ name }) => name === payload.name) : undefined
+    if (namesake !== undefined) throw nameTakenError(kind, namesake)
     const name = same?.name ?? (newest === undefined ? payload.name : nextName(payload.name, newest, taken))
     taken.add(name)
     names.set(payload.name, name)
@@ -136,7 +137,10 @@ function rejectMissing(kind: PayloadKind, { services }: Stack, known: ReadonlySe
   }
 }
 
-function nameTakenError(kind: PayloadKind, name: string): SkeinError {
-  const message = `${kind} ${name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`
+function nameTakenError(kind: PayloadKind, { name, labels }: Stored): SkeinError {
+  const original = labels[generationLabel] ?? name
+  const cause =
+    original === name ? 'is there, and not of this stack; use it by `external: true`, or' : `is a later version of ${original};`
+  const message = `${kind} ${name} ${cause} give yours another \`name\`; nothing was changed`
   return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind, name })
 }

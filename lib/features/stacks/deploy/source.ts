@@ -19,6 +19,9 @@ import { readMemory } from '../memory.js'
 
 const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'leftOut', 'notHonoured', 'warnings'] as const
 
+type SourceFields = Omit<StackFromFiles, 'text'> & Omit<StackFromText, 'name' | 'file'> & { readonly loaded: Stack }
+type AnySource = { readonly [Key in keyof SourceFields]?: SourceFields[Key] | undefined }
+
 /**
  * @param enable Services whose profiles are enabled, by their names in the file or in the cluster.
  * @param mode The option of the deploy, which may decide how the files are read.
@@ -38,7 +41,7 @@ export async function loadSource(
   const services = async () => (await flow.cluster.services.list({}, flow.call)).items
   // Lets the loader look up the stack's deployed and removed services, to choose between Compose's and Swarm's parsing rules.
   const deployed = deployedIn(flow.cluster, flow.call, async (stack) => (await readMemory(flow, stack)).removed)
-  const input: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
+  const input: AnySource = source ?? {}
   const { name, file, text, loaded, env, profiles, reading } = input
   // A text that is missing by mistake must never fall back to the files of this host.
   if ([file, text, loaded].filter((each) => each !== undefined).length !== 1)

@@ -31,7 +31,7 @@ export function planStopped(
   const staying = all.filter((service) => service.stopped && !starts.some(({ id }) => id === service.id))
   const reject = (name: string, summary: string): never => {
     const hint = stopped.some((each) => each.name === name)
-      ? 'add --start (the option start)'
+      ? 'add --start (the option start), or deploy only other services with --service'
       : `start it with skein service start ${name}`
     const message = `${summary}; ${hint}; nothing was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })

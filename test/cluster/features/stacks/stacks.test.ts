@@ -102,7 +102,7 @@ secrets: {key: {file: key.txt}}`
     () => stacks.deploy(source, { prun: true } as never),
     () => stacks.deploy(source, { prune: 'false' } as never),
     () => stacks.deploy(source, { deadlineMs: 0 }),
-    () => stacks.deploy({ ...source, file: 'stack.yml' }),
+    () => stacks.deploy({ ...source, file: 'stack.yml' } as never),
     () => stacks.deploy({ ...source, cwd } as never),
     () => stacks.deploy({ name: 'shop', text: undefined } as never),
     () => stacks.deploy({ text } as never),
