@@ -5,6 +5,7 @@ import { AppProcesses } from '../test/cluster/features/coordination/app-processe
 import type { Commands } from './apps/app.js'
 import { cacheMemoryRows, cacheRateRows } from './apps/cache.js'
 import { failoverRows } from './apps/failover.js'
+import { fanInRows, flowRateRows } from './apps/flows.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
 import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
 import { scheduleRows } from './apps/schedules.js'
@@ -147,6 +148,8 @@ const parts = new Map(
     'queue-rate': () => queueRateRows(runs),
     'queue-latency': () => queueLatencyRows(runs),
     'queue-backlog': () => queueBacklogRows(runs),
+    'queue-flows': () => flowRateRows(runs),
+    'queue-fan-in': () => fanInRows(runs),
     'queue-idle': () => queueIdleRows(runs),
     schedules: () => scheduleRows(runs),
     'thread-blocks': () => blockRows(runs),

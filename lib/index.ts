@@ -108,6 +108,7 @@ export type { LeaveOptions, StopOptions } from './peer/stopping/stop-options.js'
 export type { ThreadOptions } from './peer/thread-options.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './protocol/contract/access.js'
 export type { CacheSettings, CacheStatus, Caches, CacheUsage } from './protocol/contract/apps/cache.js'
+export type { LinkedJobs } from './protocol/contract/apps/job-flows.js'
 export type { QueueSchedule, QueueScheduleFilter, QueueSchedulePage } from './protocol/contract/apps/job-schedules.js'
 export type {
   KeyChange,

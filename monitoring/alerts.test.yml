@@ -238,6 +238,9 @@ tests:
       - { series: 'skein_queue_jobs{instance="a", queue="held", state="waiting"}', values: 9x30 }
       - { series: 'skein_queue_oldest_waiting_seconds{instance="a", queue="mail"}', values: 0+60x30 }
       - { series: 'skein_queue_oldest_waiting_seconds{instance="a", queue="held"}', values: 0+60x30 }
+      - { series: 'skein_queue_oldest_waiting_seconds{instance="a", queue="hooks"}', values: 0x30 }
+      - { series: 'skein_queue_oldest_blocked_seconds{instance="a", queue="hooks"}', values: 0+60x30 }
+      - { series: 'skein_queue_oldest_blocked_seconds{instance="a", queue="held"}', values: 0+60x30 }
       - { series: 'skein_queue_paused{instance="a", queue="mail"}', values: 0x30 }
       - { series: 'skein_queue_paused{instance="a", queue="held"}', values: 1x30 }
     alert_rule_test:
@@ -251,3 +254,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, queue: mail }
             exp_annotations: { summary: "Queue mail has a job that has waited for ten minutes. See `skein queue ls`." }
+          - exp_labels: { severity: warning, queue: hooks }
+            exp_annotations: { summary: "Queue hooks has a job that has waited for ten minutes. See `skein queue ls`." }

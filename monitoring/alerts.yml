@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: "Queue {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.queue }} has dead jobs. See `skein queue ls`."
       - alert: SkeinQueueBehind
-        expr: max without (instance) (skein_queue_oldest_waiting_seconds unless skein_queue_paused == 1) > 600
+        expr: max without (instance) ((skein_queue_oldest_waiting_seconds > 600 or skein_queue_oldest_blocked_seconds > 600) unless skein_queue_paused == 1)
         labels: { severity: warning }
         annotations:
           summary: "Queue {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.queue }} has a job that has waited for ten minutes. See `skein queue ls`."

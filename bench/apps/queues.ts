@@ -9,7 +9,7 @@ import { hasRedis } from './redis.js'
 
 const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, import.meta.url).href)
 const { connect }: typeof import('../../lib/index.js') = await published('index')
-const { createQueue }: typeof import('../../lib/entries/queue.js') = await published('queue')
+export const { createQueue }: typeof import('../../lib/entries/queue.js') = await published('queue')
 export const rounded = (value: number): number => Math.round(value * 100) / 100
 const jobsPerRound = 5_000
 /** For each side. Cold, both have just reached their bound on completed jobs. V8 needs the larger number to optimise the managers. */

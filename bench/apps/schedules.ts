@@ -15,7 +15,7 @@ const patient = { deadlineMs: 120_000 }
 /** @param second The clusters fire in turn. */
 async function fill({ queue }: Cluster, schedules: number, second: number): Promise<void> {
   const [ids, step] = [Array.from({ length: schedules }, (_, at) => at), schedules / firings]
-  const store = async (chosen: number[], timing: object): Promise<void> => {
+  const store = async (chosen: number[], timing: { cron: string } | { everyMs: number }): Promise<void> => {
     while (chosen.length > 0)
       await Promise.all(chosen.splice(0, 500).map((at) => queue.schedule(`user/${at}`, sample, { ...timing, ...patient })))
   }

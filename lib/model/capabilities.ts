@@ -113,6 +113,10 @@ export const capabilities = {
   memoryEviction: 11,
   /** The spec's field `group`. */
   declaredGroups: 11,
+  /** Jobs that wait for jobs, and steps that save their work when they postpone their job. */
+  jobFlows: 11,
+  /** Groups of jobs take turns, and a retried job counts its attempts afresh. */
+  jobTurns: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

@@ -6,6 +6,7 @@
 import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
+import type { JobGraph } from '../../model/apps/job-flow.js'
 import type { NewJob, QueueJobState } from '../../model/apps/queue.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { MethodResult } from '../../protocol/contract/control.js'
@@ -19,8 +20,9 @@ export interface JobAddition extends RequestWeight {
   /** For each job, whether it replaces an existing job with the same id. */
   readonly replaces: readonly boolean[]
   readonly keys: KeyChanges | undefined
+  readonly graph: JobGraph | undefined
   readonly head: CallHead
-  /** True if it needs a command of its own, because it has kv changes or a request id that the app chose. */
+  /** True if it needs a command of its own, because it has kv changes, a graph or a request id that the app chose. */
   readonly isAlone: boolean
   /** True for one of several parts of a long list, which share their call's request id. */
   readonly isPart: boolean
@@ -118,7 +120,7 @@ export class JobAdder {
     const commands = commandsOf(batch)
     const entries = commands.map((parts) => {
       const first = parts[0] as PendingAddition
-      const { head, keys, isPart } = first.addition
+      const { head, keys, graph, isPart } = first.addition
       first.hasOwnId = parts.length === 1 && !isPart
       const jobs = parts.flatMap(({ addition }) => addition.jobs)
       const replace = positionsToReplace(parts)
@@ -126,6 +128,7 @@ export class JobAdder {
         requestId: first.hasOwnId ? head.requestId : makeId(random),
         jobs,
         ...(keys && { keys }),
+        ...(graph && { graph }),
         ...(replace && { replace }),
       }
     })

@@ -9,7 +9,7 @@ import { AsyncResource } from 'node:async_hooks'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
-import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
+import { commitBytesMax, isStep, isSuccess, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
@@ -18,14 +18,15 @@ import type { LockLosses } from '../coordination/lock-losses.js'
 import { WorkSignal } from '../coordination/work-signal.js'
 import type { ActivitySender } from './activity/activity-sender.js'
 import { AttemptActivity } from './activity/attempt-activity.js'
+import { type DependencyDeps, readOutcomes, resultsOf } from './dependencies.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
-import { isRetryLater } from './retry-later-error.js'
+import { isRetryLater, postponementOf, type RetryLaterError } from './retry-later-error.js'
 import type { AttemptStarter } from './starter.js'
 import type { Stopwatch } from './stopwatches.js'
 import { attemptChannel, traced } from './tracing.js'
-import type { Job } from './types.js'
+import type { Job, Queue } from './types.js'
 
 /**
  * `outcome` is `completed`, `failed`, `final` (no retry) or `timeout`. `released` and `unstarted` hand the job back without
@@ -33,8 +34,7 @@ import type { Job } from './types.js'
  */
 export type AttemptOutcome = Omit<MethodParams<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
-export interface AttemptDeps {
-  readonly queue: string
+export interface AttemptDeps extends DependencyDeps {
   readonly namespace?: string
   readonly clock: Clock
   readonly starter: AttemptStarter
@@ -110,6 +110,11 @@ export class JobAttempt {
     this.#ended = ended
   }
 
+  /** The attempt's number for the app, which starts again at 1 when the job is retried. */
+  get number(): number {
+    return Math.max(1, this.taken[2] - (this.taken[6] ?? 0))
+  }
+
   /** Why the attempt has failed. */
   get error(): unknown {
     return this.#aborted?.cause === 'timeout' ? this.#aborted.reason : this.#thrown
@@ -174,7 +179,8 @@ export class JobAttempt {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const [{ handler, starter, locks, queue, namespace }, [id, data, attempt, group, timeoutMs]] = [this.#deps, this.taken]
+    const [{ handler, starter, locks, queue, namespace }, [id, data, , group, timeoutMs]] = [this.#deps, this.taken]
+    const attempt = this.number
     // The handler may watch a lock's signal instead of its own, and return early. So locks that are lost from here on affect the
     // outcome.
     const mark = locks.mark()
@@ -187,6 +193,8 @@ export class JobAttempt {
         attempt,
         group: group === '' ? undefined : group,
         commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stageCommit({ checks, writes }),
+        results: (of?: Pick<Queue, 'name'>) => this.#outcomes(of).then(resultsOf),
+        outcomes: (of?: Pick<Queue, 'name'>) => this.#outcomes(of),
         progress: (value: unknown) => this.#setProgress(value),
         log: (line: string) => this.#openActivity()?.log(line),
         [signalOf]: () => this.#ownSignal(),
@@ -196,20 +204,46 @@ export class JobAttempt {
         () => ({ queue, namespace, id, data: job.data, attempt, group: job.group }),
         () => handler(Object.defineProperty(job, 'signal', lazySignal) as typeof job & Job<never>),
       )
-      starter.stopwatches.charge(this.#stopwatch, 'unknown')
-      // A handler that blocks the event loop returns before the timer can fire.
-      const isOverdue = this.#leftMs() < 0
-      if (isOverdue) this.#timeOut()
-      const sawLockLoss = locks.hasAnySince(mark) && !this.#lease.isLive()
-      const isDone = !isOverdue && !sawLockLoss && (this.#maySucceed() || this.#missedStop())
-      // A lost lock counts as a failed attempt, because every further attempt might lose its lock too.
-      const lockLoss = locks.ofLockTakenSince(mark)
-      if (isDone && lockLoss !== undefined) throw lockLoss
-      this.#end(isDone ? this.#completion(value) : this.#abortedEnding())
+      this.#succeed(mark, () => this.#completion(value))
     } catch (error) {
-      starter.stopwatches.charge(this.#stopwatch, 'unknown')
-      this.#end(this.#maySucceed() ? this.#failure(error) : this.#abortedEnding())
+      if (isRetryLater(error)) this.#postpone(mark, error)
+      else this.#endUnlessAborted(() => this.#failure(error))
     }
+  }
+
+  /** Ends an attempt whose handler has finished its job or a step. @throws the loss of a lock that the handler took */
+  #succeed(mark: number, ending: () => AttemptOutcome): void {
+    const { starter, locks } = this.#deps
+    starter.stopwatches.charge(this.#stopwatch, 'unknown')
+    // A handler that blocks the event loop returns before the timer can fire.
+    const isOverdue = this.#leftMs() < 0
+    if (isOverdue) this.#timeOut()
+    const sawLockLoss = locks.hasAnySince(mark) && !this.#lease.isLive()
+    const isDone = !isOverdue && !sawLockLoss && (this.#maySucceed() || this.#missedStop())
+    // A lost lock counts as a failed attempt, because every further attempt might lose its lock too.
+    const lockLoss = locks.ofLockTakenSince(mark)
+    if (isDone && lockLoss !== undefined) throw lockLoss
+    this.#end(isDone ? ending() : this.#abortedEnding())
+  }
+
+  /** A step is stored under the same conditions as a completion. */
+  #postpone(mark: number, thrown: RetryLaterError): void {
+    try {
+      const ending = postponementOf(thrown, this.#keys, this.#deps.namespace)
+      if (isStep(ending)) this.#succeed(mark, () => ending)
+      else this.#endUnlessAborted(() => ending)
+    } catch (error) {
+      this.#endUnlessAborted(() => this.#failure(error))
+    }
+  }
+
+  #endUnlessAborted(ending: () => AttemptOutcome): void {
+    this.#deps.starter.stopwatches.charge(this.#stopwatch, 'unknown')
+    this.#end(this.#maySucceed() ? ending() : this.#abortedEnding())
+  }
+
+  #outcomes(of: Pick<Queue, 'name'> | undefined) {
+    return readOutcomes(this.#deps, this.taken[0], this.taken[7] === true, of)
   }
 
   /** True if there was no abort, or only the loss of the lease, which the handler has not noticed. */
@@ -274,7 +308,7 @@ export class JobAttempt {
     return this.#activity
   }
 
-  /** Implements `job.commit`: collects kv checks and writes, which are sent with the job's completion. */
+  /** Implements `job.commit`: collects kv checks and writes, which are sent with the job's completion or postponement. */
   #stageCommit(changes: Parameters<typeof keyChangesOf>[1]): void {
     const label = `queue ${this.#deps.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
@@ -303,7 +337,6 @@ export class JobAttempt {
   }
 
   #failure(thrown: unknown): AttemptOutcome {
-    if (isRetryLater(thrown)) return { outcome: 'released', delayMs: thrown.delayMs }
     this.#thrown = thrown
     const stack = stackText(thrown)
     return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
@@ -315,7 +348,7 @@ export class JobAttempt {
   }
 
   #end(ending: AttemptOutcome): void {
-    if (this.#phase === 'over' && ending.outcome !== 'completed') return
+    if (this.#phase === 'over' && !isSuccess(ending)) return
     if (this.#phase === 'running') this.#deps.starter.stopwatches.end(this.#stopwatch)
     this.#phase = 'over'
     if (this.#activity !== undefined) this.#sender.remove(this.#activity)

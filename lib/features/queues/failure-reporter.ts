@@ -35,7 +35,8 @@ export class FailureReporter {
       // `final` allows no retry.
       const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
       this.#track(lateReport?.then(() => this.#failed(attempt, undefined)) ?? this.#failed(attempt, failuresLeft))
-    } else if (ending.keys !== undefined && this.#deps.onFailed !== undefined) this.#track(this.#checkCommit(attempt))
+    } else if ((ending.keys ?? ending.step) !== undefined && this.#deps.onFailed !== undefined)
+      this.#track(this.#checkCommit(attempt, ending))
   }
 
   async settled(): Promise<void> {
@@ -52,10 +53,11 @@ export class FailureReporter {
     await this.#report(attempt, attempt.error, isDead)
   }
 
-  /** Reports a failure if the cluster rejected the kv changes of `job.commit`. Only the job's stored record shows that. */
-  async #checkCommit(attempt: JobAttempt): Promise<void> {
+  /** Reports a failure if the cluster rejected the kv changes of `job.commit`, or a step. Only the job's stored record shows that. */
+  async #checkCommit(attempt: JobAttempt, ending: AttemptOutcome): Promise<void> {
     const stored = await this.#storedError(attempt)
-    if (stored?.reason === 'commit')
+    // The leader fails a step that the cluster's feature level does not allow.
+    if (stored?.reason === 'commit' || (stored?.reason === 'failed' && ending.error === undefined))
       await this.#report(
         attempt,
         new SkeinError('ERR_SKEIN_PRECONDITION', stored.message, { what: 'commit', reason: 'commit-refused' }),
@@ -70,7 +72,11 @@ export class FailureReporter {
     return error && { ...error, isDead: job?.state === 'dead' && job.attempts === attempt }
   }
 
-  async #report({ taken: [id, data, attempt, group], scope }: JobAttempt, thrown: unknown, isDead: boolean): Promise<void> {
+  async #report(
+    { taken: [id, data, , group], number: attempt, scope }: JobAttempt,
+    thrown: unknown,
+    isDead: boolean,
+  ): Promise<void> {
     const [{ warn, onFailed }, text] = [this.#deps, errorText(thrown)]
     warn(
       isDead ? 'dead' : 'failed',

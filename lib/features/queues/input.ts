@@ -25,7 +25,7 @@ import type { JobDefaults, JobKeys, JobOptions, JobWrite } from './types.js'
 export type KeyChanges = NonNullable<MethodParams<'queues.add'>['entries'][number]['keys']>
 
 export const defaultOptions = ['priority', 'attemptsMax', 'backoffMs', 'backoffMaxMs', 'timeoutMs']
-export const jobOptions = ['id', 'replace', 'delayMs', 'group', ...defaultOptions]
+export const jobOptions = ['id', 'replace', 'delayMs', 'group', 'after', 'ignoreFailures', ...defaultOptions]
 
 /**
  * Rejects an option of a job among the options of the call. The general advice for `timeoutMs` is `deadlineMs`, which would be
@@ -81,7 +81,7 @@ export function isReplacing(label: string, { id, replace = false }: JobOptions):
   return replace
 }
 
-function dataOf(label: string, data: unknown): Uint8Array {
+export function dataOf(label: string, data: unknown): Uint8Array {
   const packed = packData(data, 'data', dataBytesMax)
   if (!('message' in packed)) return packed
   if (packed.sizeBytes === undefined) throw invalidOption('data', `${label}: ${packed.message}`, undefined)

@@ -10,6 +10,7 @@ import { batchError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import { rejectGenerator } from '../../base/user-code.js'
 import { checkLongDeadline } from '../../control/client/calls.js'
+import type { JobGraph } from '../../model/apps/job-flow.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsMax, jobsPerCommand, type NewJob } from '../../model/apps/queue.js'
 import { passWarnings } from '../../model/call-warnings.js'
@@ -26,6 +27,7 @@ import { holderOf, type LeaseProvider } from '../coordination/lease-provider.js'
 import { subscribeToEvents } from './activity/event-stream.js'
 import { JobAdder } from './adder.js'
 import { countFitting } from './batch.js'
+import { graphOf, preparedJob, type Wait, waitOf, weightOfGraph } from './graph.js'
 import {
   bytesOfJob,
   defaultOptions,
@@ -54,6 +56,7 @@ const newId = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 16)
 const encodedPerTick = 10 * jobsPerCommand
 const addOptions = [...jobOptions, 'checks', 'writes', ...sharedOptions]
 const manyOptions = ['checks', 'writes', ...sharedOptions]
+const preparedOptions = jobOptions.filter((option) => option !== 'replace')
 const itemOptions = ['data', ...jobOptions]
 
 /**
@@ -81,7 +84,8 @@ export function createQueue<Data = unknown, Result = unknown>(
   /** Called only to validate the defaults. */
   newJobOf(label, undefined, {}, defaults, 'id')
   const [{ queues }, adder, results] = [cluster, new JobAdder(holder.deps, name), new JobResults(holder, name)]
-  const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
+  const [addLabel, manyLabel, prepareLabel] = [`${label}: add`, `${label}: addMany`, `${label}: prepare`]
+  const { namespace, caller } = holder.deps
 
   const result = async (id: string, version: number, o?: ResultOptions): Promise<Result> => {
     rejectUnknownOptions(`${label}: result`, o, ['signal', 'deadlineMs'], sharedOptions)
@@ -108,30 +112,34 @@ export function createQueue<Data = unknown, Result = unknown>(
   const send = async (
     jobs: readonly NewJob[],
     replaces: readonly boolean[],
-    keys: KeyChanges | undefined,
+    { keys, graph }: { readonly keys?: KeyChanges | undefined; readonly graph?: JobGraph | undefined },
     head: CallHead,
     o: (QueueCall & { readonly isPart?: true }) | undefined,
   ) => {
-    const weight = weightOfKeys(keys)
-    const bytes = jobs.reduce((sum, job) => sum + bytesOfJob(job), weight.bytes)
-    const hint = 'add less together with checks and writes'
+    const [ofKeys, ofGraph] = [weightOfKeys(keys), weightOfGraph(graph)]
+    const bytes = jobs.reduce((sum, job) => sum + bytesOfJob(job), ofKeys.bytes + ofGraph.bytes)
+    const hint = graph ? 'split the graph, or give its jobs less data' : 'add less together with checks and writes'
     if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, hint)
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, hint)
-    const isAlone = keys !== undefined || o?.requestId !== undefined
+    const isAlone = keys !== undefined || graph !== undefined || o?.requestId !== undefined
     const { onWarning } = listenerOf(o)
     // For each job, `news` has true if it was added, or else the state of the job that already has its id (false if unknown).
     const { news, version } = await adder.add({
       jobs,
       replaces,
       keys,
+      graph,
       head,
       isAlone,
       isPart: o?.isPart === true,
-      items: jobs.length + weight.items,
+      items: jobs.length + ofKeys.items + ofGraph.items,
       bytes,
     })
     return jobs.map(([id], at): AddedJob<Result> => {
-      const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) }]
+      const [state, added] = [
+        news[at],
+        { queue: name, id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) },
+      ]
       if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state, onWarning)
       return typeof state === 'string' ? { ...added, existingState: state } : added
     })
@@ -144,7 +152,8 @@ export function createQueue<Data = unknown, Result = unknown>(
         rejectUnknownOptions(`${addLabel} (a job has no name, so the string is its data)`, o, addOptions)
       const head = headFor(addLabel, o, addOptions)
       const job = newJobOf(addLabel, data, o ?? {}, defaults, head.requestId)
-      const [added] = await send([job], [isReplacing(addLabel, o ?? {})], keysOf(addLabel, o), head, o)
+      const graph = graphOf(addLabel, namespace, [waitOf(addLabel, o ?? {})])
+      const [added] = await send([job], [isReplacing(addLabel, o ?? {})], { keys: keysOf(addLabel, o), graph }, head, o)
       return added as AddedJob<Result>
     },
     async addMany(items, o) {
@@ -154,6 +163,7 @@ export function createQueue<Data = unknown, Result = unknown>(
       if (items.length > jobsMax) throw tooLarge(manyLabel, 'jobs', items.length, jobsMax, 'a cluster holds no more')
       const jobs: NewJob[] = []
       const replaces: boolean[] = []
+      const waits: (Wait | undefined)[] = []
       // The app may change a long list while it is being encoded.
       const taken = items.length > encodedPerTick ? copyInput(items) : items
       for (const [at, item] of taken.entries()) {
@@ -164,18 +174,20 @@ export function createQueue<Data = unknown, Result = unknown>(
           throw unexpectedOptionError(own, 'data', 'expected { data }', item)
         rejectUnknownOptions(own, item, itemOptions)
         replaces.push(isReplacing(own, item))
+        waits.push(waitOf(own, item))
         jobs.push(newJobOf(own, item.data, item, defaults, `${head.requestId}.${at}`))
       }
       const weights = jobs.map((job) => ({ items: 1, bytes: bytesOfJob(job) }))
-      if (keys !== undefined || countFitting(weights) === jobs.length)
-        return jobs.length === 0 && keys === undefined ? [] : await send(jobs, replaces, keys, head, o)
+      const graph = graphOf(manyLabel, namespace, waits)
+      if (keys !== undefined || graph !== undefined || countFitting(weights) === jobs.length)
+        return jobs.length === 0 && keys === undefined ? [] : await send(jobs, replaces, { keys, graph }, head, o)
       // The ids of the jobs make a repetition safe, so the parts need no request ids.
       const added: AddedJob<Result>[] = []
       while (added.length < jobs.length) {
         const part = jobs.slice(added.length, added.length + countFitting(weights, added.length))
         const partReplaces = replaces.slice(added.length, added.length + part.length)
         try {
-          added.push(...(await send(part, partReplaces, undefined, head, { ...listenerOf(o), isPart: true })))
+          added.push(...(await send(part, partReplaces, {}, head, { ...listenerOf(o), isPart: true })))
         } catch (error) {
           throw batchError(manyLabel, added.length, jobs.length, error)
         }
@@ -183,7 +195,6 @@ export function createQueue<Data = unknown, Result = unknown>(
       return added
     },
   }
-  const { namespace, caller } = holder.deps
   /** Waits for a pending add of the same job. */
   const changeJob = async <O>(call: string, id: string, o: O, change: (o: O) => Promise<number>): Promise<boolean> => {
     const copy = copyInput(o)
@@ -204,6 +215,10 @@ export function createQueue<Data = unknown, Result = unknown>(
         () => ({ queue: name, namespace, jobs }),
         () => untraced.addMany(jobs, o),
       ),
+    prepare(data, o) {
+      rejectUnknownOptions(prepareLabel, o, preparedOptions)
+      return preparedJob(namespace, name, newJobOf(prepareLabel, data, o ?? {}, defaults, newId()), waitOf(prepareLabel, o ?? {}))
+    },
     result: (id, o) => result(id, 0, o),
     work: (handler, o) => startWorker(holder, name, handler, o),
     status: (o) => queues.get(name, o),

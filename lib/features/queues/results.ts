@@ -6,7 +6,8 @@
 import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import { unpackData } from '../../base/wire/app-data.js'
-import { awaitedIdsMax, type JobEnding } from '../../protocol/contract/apps/queues.js'
+import type { JobEnding } from '../../protocol/contract/apps/job-flows.js'
+import { awaitedIdsMax } from '../../protocol/contract/apps/queues.js'
 import { callClockOf } from '../coordination/deps.js'
 import { followStream } from '../coordination/follow.js'
 import type { LeaseProvider } from '../coordination/lease-provider.js'
@@ -130,7 +131,7 @@ function waitsOf({ waits }: Stream): readonly Wait[] {
   return [...waits.values()].flatMap((ofId) => [...ofId])
 }
 
-function resultOf(queue: string, { id, state, result, error, stack }: JobEnding): unknown {
+export function resultOf(queue: string, { id, state, result, error, stack }: JobEnding): unknown {
   if (state === 'completed' && error === undefined) return unpackData(result)
   const label = `queue ${queue}: job ${id}`
   if (state === 'cancelled') throw new SkeinError('ERR_SKEIN_JOB_CANCELLED', `${label} was cancelled`, { queue, id })

@@ -1,13 +1,29 @@
 import { isError } from '../../base/errors.js'
+import { transactionBytesMax } from '../../model/apps/kv.js'
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
+import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
-import { numberOf } from './input.js'
+import { errorText, stackText } from './error-text.js'
+import { graphOf, type Wait, waitOf, waitOptions, weightOfGraph } from './graph.js'
+import { dataOf, type KeyChanges, numberOf, type RequestWeight, tooLarge, weightOfKeys } from './input.js'
+import type { RetryLaterOptions } from './types.js'
+
+type End = Omit<MethodParams<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
 /** Marks the class and its subclasses. `instanceof` would fail when two copies of skein are loaded. */
 const mark = Symbol.for('skein.RetryLaterError')
+const stepOf = Symbol.for('skein.step')
+const label = 'RetryLaterError'
+
+interface Step {
+  readonly data: Uint8Array | undefined
+  readonly wait: Wait | undefined
+  readonly cause: unknown
+}
 
 /**
- * A handler throws this to put its job off, as when an API has responded with 429. That uses no attempt, and is no failure.
+ * A handler throws this to put its job off, as when an API has responded with 429, or to end a step and wait for other jobs. That
+ * uses no attempt, and is no failure. What the handler has staged with `commit` is applied in the same write.
  * @example
  * import { createQueue, RetryLaterError } from 'skein/queue'
  *
@@ -23,16 +39,21 @@ export class RetryLaterError extends Error {
   readonly delayMs: number
 
   /**
-   * Takes the delay, of at most a year. A negative one means now.
-   * @throws ERR_SKEIN_INVALID_OPTION
+   * Takes `delayMs`, `after` or both.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE
    */
-  constructor(o: { readonly delayMs: number }) {
-    const label = 'RetryLaterError'
-    if (o?.delayMs === undefined) throw unexpectedOptionError(label, 'delayMs', 'expected a time, as in { delayMs: 30_000 }', o)
-    rejectUnknownOptions(label, o, ['delayMs'])
-    const delayMs = numberOf(label, 'delayMs', o.delayMs, 0)
-    super(`the handler put the job off for ${delayMs} ms`)
+  constructor(o: RetryLaterOptions) {
+    if (o?.delayMs === undefined && o?.after === undefined)
+      throw unexpectedOptionError(label, 'delayMs', 'expected a time or jobs, as in { delayMs: 30_000 } or { after: [job] }', o)
+    rejectUnknownOptions(label, o, ['delayMs', 'data', 'cause', ...waitOptions])
+    const [delayMs, { cause }] = [numberOf(label, 'delayMs', o.delayMs, 0), o]
+    const step: Step = { data: o.data === undefined ? undefined : dataOf(label, o.data), wait: waitOf(label, o), cause }
+    super(
+      `the handler put the job off ${step.wait ? 'until other jobs have finished' : `for ${delayMs} ms`}`,
+      cause === undefined ? {} : { cause },
+    )
     this.delayMs = delayMs
+    Object.defineProperty(this, stepOf, { value: step })
   }
 
   static {
@@ -43,4 +64,33 @@ export class RetryLaterError extends Error {
 /** @internal */
 export function isRetryLater(error: unknown): error is RetryLaterError {
   return isError(error) && mark in error
+}
+
+/**
+ * The outcome of an attempt that has thrown `error` after it staged `keys`.
+ * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION
+ * @internal
+ */
+export function postponementOf(error: RetryLaterError, keys: KeyChanges | undefined, namespace: string | undefined): End {
+  const { data, wait, cause } = (error as { readonly [stepOf]?: Step })[stepOf] ?? {}
+  const [graph, stack] = [graphOf(label, namespace, [wait]), cause === undefined ? undefined : stackText(cause)]
+  const end: End = {
+    outcome: 'released',
+    delayMs: error.delayMs,
+    ...(keys && { keys }),
+    ...((data ?? graph ?? cause) !== undefined && { step: { ...(data && { data }), ...(graph && { graph }) } }),
+    ...(cause !== undefined && { error: errorText(cause) }),
+    ...(stack && { stack }),
+  }
+  const { bytes } = weightOfChanges(end)
+  if (bytes <= transactionBytesMax) return end
+  throw tooLarge(label, 'bytes of jobs, data and keys', bytes, transactionBytesMax, 'split the step, or give its jobs less data')
+}
+
+/** What an attempt's commit and step add to a request. @internal */
+export function weightOfChanges({ keys, step }: End): RequestWeight {
+  const ofKeys = weightOfKeys(keys)
+  if (step === undefined) return ofKeys
+  const { items, bytes } = weightOfGraph(step.graph)
+  return { items: ofKeys.items + items, bytes: ofKeys.bytes + bytes + (step.data?.length ?? 0) }
 }

@@ -1,5 +1,6 @@
 /** The public types of `skein/queue`. */
 
+import type { SkeinError } from '../../base/errors.js'
 import type { QueueJobState } from '../../model/apps/queue.js'
 import type { WarningOptions } from '../../model/warning.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
@@ -40,15 +41,58 @@ export interface JobDefaults {
   readonly timeoutMs?: number | undefined
 }
 
-/** The id, delay and group of one job, and its changes to the queue's defaults. */
-export interface JobOptions extends JobDefaults {
+/** Names a job. `add` and `prepare` return one. */
+export interface JobRef {
+  /** The name of the job's queue. */
+  readonly queue: string
+  /** The job's id: the one that you passed, or a generated one. */
+  readonly id: string
+}
+
+/** The jobs that a job waits for. */
+export interface WaitOptions {
+  /**
+   * The job stays `blocked` until these jobs have completed. They may be in any queue of the namespace, and a string is an id in
+   * the job's own queue. Prepared jobs are added in the same atomic write.
+   */
+  readonly after?: readonly (JobRef | string)[] | undefined
+  /** The job also runs if jobs in `after` are dead or cancelled. Its handler's `outcomes` shows which. Default false. */
+  readonly ignoreFailures?: boolean | undefined
+}
+
+/** When a postponed job runs again, and what it saves for that run. */
+export interface RetryLaterOptions extends WaitOptions {
+  /** The job runs no earlier than this many milliseconds from now. At most a year. A negative delay means now. */
+  readonly delayMs?: number | undefined
+  /** Replaces the job's data, for example to name its next step. */
+  readonly data?: unknown
+  /** An error to store in the job's `errors`. It does not count as a failure. */
+  readonly cause?: unknown
+}
+
+/** How a dependency has ended, in the form of `Promise.allSettled`. `reason` is the error that `Queue.result` would throw. */
+export type JobOutcome<Result = unknown> = JobRef &
+  ({ readonly status: 'fulfilled'; readonly value: Result } | { readonly status: 'rejected'; readonly reason: SkeinError })
+
+/** Makes `replace: true` without an `id` a type error. */
+export type ReplaceRule<Replace> = [Replace] extends [true]
+  ? { readonly id: string } | { readonly replace?: undefined }
+  : { readonly replace?: Replace }
+
+/** Makes a schedule without `cron` and `everyMs` a type error. */
+export type TimingRule<Cron, EveryMs> = [Cron | EveryMs] extends [never]
+  ? { readonly cron: string } | { readonly everyMs: number }
+  : { readonly cron?: Cron; readonly everyMs?: EveryMs }
+
+/** The id, delay, group and dependencies of one job, and its changes to the queue's defaults. */
+export interface JobOptions extends JobDefaults, WaitOptions {
   /** While a job with this id is kept, adding another changes nothing. Default: a new id. */
   readonly id?: string | undefined
   /** This job takes the place of the job with its `id`, in any state. A running handler is aborted, and ends first. */
   readonly replace?: boolean | undefined
   /** The job starts no earlier than this many milliseconds from now. At most a year. A negative delay means now. */
   readonly delayMs?: number | undefined
-  /** The jobs of one group run one at a time, in the order in which they were added. */
+  /** The jobs of one group run one at a time, in the order in which they were added. Groups take turns. */
   readonly group?: string | undefined
 }
 
@@ -78,9 +122,7 @@ export interface ResultOptions {
 }
 
 /** The id of a job that a queue has accepted, and a way to wait for its result. */
-export interface AddedJob<Result = unknown> {
-  /** The job's id: the one that you passed, or a generated one. */
-  readonly id: string
+export interface AddedJob<Result = unknown> extends JobRef {
   /** False if a job with this id already existed, in which case that job is unchanged. */
   readonly isNew: boolean
   /** The state of that job, if `isNew` is false. A `dead` or `cancelled` one never runs; use `replace`. */
@@ -142,9 +184,9 @@ export interface AttemptTrace extends Pick<Job, 'id' | 'data' | 'attempt' | 'gro
 export interface Job<Data = unknown> {
   /** The same in every attempt, so it serves as an idempotency key for other systems. */
   readonly id: string
-  /** The data that was passed to `add`. */
+  /** The data that was passed to `add`, or to the last `RetryLaterError` that had some. */
   readonly data: Data
-  /** The number of this attempt, starting at 1. */
+  /** The number of this attempt, starting at 1. Every run counts, and `retry` starts again at 1. */
   readonly attempt: number
   /** The job's group. Undefined if it has none. */
   readonly group: string | undefined
@@ -154,10 +196,18 @@ export interface Job<Data = unknown> {
    */
   readonly signal: AbortSignal
   /**
-   * Stages changes of `kv`. They commit together with the job's completion, once the handler has returned. If a check fails
+   * Stages changes of `kv`. They commit together with the job's completion, or with its `RetryLaterError`. If a check fails
    * then, the attempt has failed. Several calls add up.
    */
   readonly commit: (checks: readonly KeyCheck[], writes: readonly JobWrite[]) => void
+  /**
+   * Reads the results of the job's dependencies, in the order of `after`. With a queue, it reads only those in that queue, and
+   * they have its result type.
+   * @throws as `Queue.result` for the first dependency that has no result
+   */
+  readonly results: <Result = unknown>(of?: Pick<Queue<never, Result>, 'name' | 'result'>) => Promise<Result[]>
+  /** Like `results`, but also lists the dependencies that are dead or cancelled, each with its queue and id. */
+  readonly outcomes: <Result = unknown>(of?: Pick<Queue<never, Result>, 'name' | 'result'>) => Promise<JobOutcome<Result>[]>
   /** Reports the attempt's progress, as a value of at most 4 KiB. Any other value is dropped with a warning. */
   readonly progress: (value: unknown) => void
   /** Adds a line to the job's log, which keeps its newest 16 KiB. */
@@ -201,27 +251,43 @@ export interface Queue<Data = unknown, Result = unknown> {
   /**
    * Adds a job, and resolves once a majority of managers has stored it. Jobs added through one queue object keep the order of the
    * calls.
-   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_VERSION_CONFLICT if one of `checks` fails, and the common errors
-   *   listed under `Call`
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_VERSION_CONFLICT if one of `checks` fails, ERR_SKEIN_NOT_FOUND
+   *   for a missing job in `after`, ERR_SKEIN_PRECONDITION for a cycle, and the common errors listed under `Call`
    * @example
    * import { createQueue } from 'skein/queue'
    *
    * const mail = createQueue<{ to: string }>(cluster, 'mail')
    * await mail.add({ to: 'user@example.com' }, { id: 'welcome/42', delayMs: 60_000 })
    */
-  add(data: Data, o?: AddOptions): Promise<AddedJob<Result>>
+  add<Replace extends boolean | undefined = undefined>(
+    data: Data,
+    o?: AddOptions & ReplaceRule<Replace>,
+  ): Promise<AddedJob<Result>>
   /**
-   * Adds up to 1,000 jobs and 1.25 MiB atomically. A longer list is split into batches of that size, and cannot have `checks` or
-   * `writes`. If a batch fails, the earlier batches stay in the queue.
-   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_VERSION_CONFLICT if one of `checks` fails, and the common errors
-   *   listed under `Call`
+   * Adds up to 1,000 jobs and 1.25 MiB atomically. A longer list is split into batches of that size, and cannot have `checks`,
+   * `writes` or `after`. If a batch fails, the earlier batches stay in the queue.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_VERSION_CONFLICT if one of `checks` fails, ERR_SKEIN_NOT_FOUND
+   *   for a missing job in `after`, ERR_SKEIN_PRECONDITION for a cycle, and the common errors listed under `Call`
    * @example
    * import { createQueue } from 'skein/queue'
    *
    * const mail = createQueue<{ to: string }>(cluster, 'mail')
    * await mail.addMany([{ data: { to: 'ada@example.com' } }, { data: { to: 'bob@example.com' }, priority: 1 }])
    */
-  addMany(jobs: readonly (JobOptions & { readonly data: Data })[], o?: JobKeys & QueueCall): Promise<AddedJob<Result>[]>
+  addMany<Replace extends boolean | undefined = undefined>(
+    jobs: readonly (JobOptions & { readonly data: Data } & ReplaceRule<Replace>)[],
+    o?: JobKeys & QueueCall,
+  ): Promise<AddedJob<Result>[]>
+  /**
+   * Describes a job without adding it. List it in `after`, and it is added in one atomic write with the job that waits for it.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE
+   * @example
+   * import { createQueue } from 'skein/queue'
+   *
+   * const [charges, mail] = [createQueue<number>(cluster, 'charges'), createQueue<string>(cluster, 'mail')]
+   * await mail.add('receipt for order 7', { after: [charges.prepare(7)] })
+   */
+  prepare(data: Data, o?: Omit<JobOptions, 'replace'>): JobRef
   /**
    * Waits until the job has finished, and resolves with what its handler returned.
    * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_JOB_CANCELLED, ERR_SKEIN_NOT_FOUND if it does not exist or is no
@@ -263,9 +329,12 @@ export interface Queue<Data = unknown, Result = unknown> {
    * false if the job has no delay left, is reserved for a blocked worker, or is not kept.
    */
   promote(id: string, o?: Call): Promise<boolean>
-  /** Deletes a job, which frees its id. Resolves with false if the job is active or does not exist. */
+  /** Deletes a job, which frees its id. Resolves with false if the job is active, has dependents or does not exist. */
   remove(id: string, o?: Call): Promise<boolean>
-  /** Requeues dead jobs with a fresh set of attempts, by default all of them. Resolves with the number of jobs. */
+  /**
+   * Requeues dead jobs with a fresh set of attempts, by default all of them. `ids` may also name cancelled jobs that others wait
+   * for. Resolves with the number of jobs.
+   */
   retry(o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
   /** Deletes jobs, by default the finished ones. Resolves with the number of jobs. */
   purge(o?: Call & QueuePurge): Promise<number>
@@ -286,7 +355,11 @@ export interface Queue<Data = unknown, Result = unknown> {
    * const reports = createQueue<{ user: number }>(cluster, 'reports')
    * await reports.schedule('user/42', { user: 42 }, { cron: '0 8 * * MON', timezone: 'Europe/Berlin' })
    */
-  schedule(id: string, data: Data, o: ScheduleOptions): Promise<AddedSchedule>
+  schedule<Cron extends string | undefined = never, EveryMs extends number | undefined = never>(
+    id: string,
+    data: Data,
+    o: ScheduleOptions & TimingRule<Cron, EveryMs>,
+  ): Promise<AddedSchedule>
   /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. */
   unschedule(id: string, o?: Call): Promise<boolean>
   /** Lists a page of schedules. */

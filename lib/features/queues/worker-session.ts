@@ -8,21 +8,21 @@ import { whenAborted } from '../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
-import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
+import { isFailure, isSuccess, jobsPerCommand } from '../../model/apps/queue.js'
 import type { ActivityUpdate, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
-import type { HolderDeps } from '../coordination/deps.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { ActivitySender } from './activity/activity-sender.js'
 import { type AttemptDeps, type AttemptOutcome, JobAttempt } from './attempt.js'
 import { countFitting } from './batch.js'
 import type { FailureReporter } from './failure-reporter.js'
-import { type RequestWeight, weightOfKeys } from './input.js'
+import type { RequestWeight } from './input.js'
 import type { ChosenLease } from './lease-selector.js'
+import { weightOfChanges } from './retry-later-error.js'
 
 export type EndedAttempt = MethodParams<'queues.exchange'>['ends'][number]
 
-export interface WorkerSessionDeps extends AttemptDeps, Pick<HolderDeps, 'random' | 'caller'> {
+export interface WorkerSessionDeps extends AttemptDeps {
   readonly worker: string
   readonly concurrency: number
   /** The worker's sessions, which share its slots. Only the newest takes jobs. */
@@ -192,10 +192,10 @@ export class WorkerSession {
 
   #reportLate(reports: readonly Report[]): void {
     const [{ reportLate, failures, clock }, ends] = [this.#deps, reports.map(({ end }) => end)]
-    void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
+    void reportLate(ends.filter(isSuccess))
     // Other outcomes are reported only after the lease is closed, because its end decides whether the job is dead. A worker that
     // may block reports all of them, since any outcome frees a job that is reserved for it.
-    const others = ends.filter((end) => (this.mayBlock ? end.outcome !== 'completed' : isFailure(end)))
+    const others = ends.filter((end) => (this.mayBlock ? !isSuccess(end) : isFailure(end)))
     const reported = settlesWithin(reportLate(others, this.lease.close(undefined)), clock, lateReportMs)
     for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
   }
@@ -220,7 +220,7 @@ export class WorkerSession {
   }
 
   readonly #onAttemptEnded = (attempt: JobAttempt, ending: AttemptOutcome): void => {
-    const [id, { items, bytes }] = [attempt.taken[0], weightOfKeys(ending.keys)]
+    const [id, { items, bytes }] = [attempt.taken[0], weightOfChanges(ending)]
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)
     this.#hung.delete(attempt)

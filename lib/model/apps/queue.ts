@@ -9,7 +9,7 @@ import type { InNamespace } from '../tenants/namespace.js'
 
 /** The states of a job in a queue. */
 export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
-/** The state of a job. A `blocked` job waits for an earlier job of its group. A `dead` job has failed permanently. */
+/** The state of a job. A `blocked` job waits for its dependencies, or for an earlier job of its group. A `dead` job has failed permanently. */
 export type QueueJobState = (typeof jobStates)[number]
 
 /** Counts since the queue was last empty and without settings. */
@@ -59,6 +59,8 @@ export interface JobError {
 export interface JobAttempts {
   /** How often the job was started. */
   readonly attempt: number
+  /** The value of `attempt` when an operator last retried the job. Its handler counts from there. */
+  readonly retriedAfter?: number
   readonly failures: number
   /** How often its worker was lost. */
   readonly losses: number
@@ -90,6 +92,15 @@ export interface JobHold {
   readonly revokedAtMs?: number
 }
 
+/** `key` is the dependency's `jobKey`. */
+export type JobDependency = readonly [key: string, ignoresFailure: boolean]
+
+export interface JobFlow {
+  readonly after: readonly JobDependency[]
+  /** The job is `blocked` by its dependencies. It is not in its group's line until they let it go. */
+  readonly isHeld: boolean
+}
+
 /** Every field is always present, so that a million records share one shape. */
 export interface JobRecord {
   /** The queue's table key, made of its namespace and name. */
@@ -117,6 +128,8 @@ export interface JobRecord {
   readonly hold: JobHold | undefined
   /** Like `data`. '' for undefined. */
   readonly result: string
+  /** Set while a job with dependencies has not completed. */
+  readonly flow: JobFlow | undefined
 }
 
 /** A new job in the compact form that is sent to the Raft log. Empty `data` means undefined. */
@@ -236,4 +249,14 @@ export function asBytes(text: string): Uint8Array {
 
 export function isFailure({ outcome }: { readonly outcome: (typeof endOutcomes)[number] }): boolean {
   return outcome === 'failed' || outcome === 'final' || outcome === 'timeout'
+}
+
+/** True if a postponed attempt has something to store. */
+export function isStep(end: { readonly delayMs?: number; readonly keys?: unknown; readonly step?: unknown }): boolean {
+  return end.delayMs !== undefined && (end.keys !== undefined || end.step !== undefined)
+}
+
+/** True if the handler has finished its job or a step of it. Such an outcome still counts after the worker's lease has ended. */
+export function isSuccess(end: Parameters<typeof isStep>[0] & Parameters<typeof isFailure>[0]): boolean {
+  return end.outcome === 'completed' || isStep(end)
 }

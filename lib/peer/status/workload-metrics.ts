@@ -203,6 +203,8 @@ export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {
     ...seriesOf(queues, ofQueue, {
       /** For how long the oldest waiting job has been due. */
       skein_queue_oldest_waiting_seconds: ({ oldestWaitingMs }) => oldestWaitingMs / 1_000,
+      /** For how long the oldest job that is blocked behind its group has been due. */
+      skein_queue_oldest_blocked_seconds: ({ oldestBlockedMs = 0 }) => oldestBlockedMs / 1_000,
       /** The queue's connected workers. */
       skein_queue_workers: ({ workers }) => workers,
       /** 1 while the queue is paused. */

@@ -8,6 +8,7 @@
 import type { NodeRole } from '../../model/nodes/node.js'
 import { type AccessKeys, accessMethods } from './access.js'
 import { type Caches, cacheMethods } from './apps/cache.js'
+import { jobFlowMethods } from './apps/job-flows.js'
 import { jobScheduleMethods } from './apps/job-schedules.js'
 import { type KV, kvMethods } from './apps/kv.js'
 import { type Coordination, leaseMethods, type OnStop } from './apps/leases.js'
@@ -249,6 +250,7 @@ export const controlMethods = {
   ...problemMethods,
   ...bugReportMethods,
   ...queueMethods,
+  ...jobFlowMethods,
   ...jobScheduleMethods,
   ...rebuildMethods,
   ...releaseMethods,

@@ -4,6 +4,7 @@
  */
 
 import { sumBy } from '../../base/values/sum.js'
+import { type JobGraph, linkBytes, waitsOf } from '../../model/apps/job-flow.js'
 import { keyIn } from '../../model/apps/lease.js'
 import { commandExtraBytes } from '../../model/apps/machine.js'
 import { jobKey, type NewJob } from '../../model/apps/queue.js'
@@ -12,7 +13,6 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { Op } from './command.js'
 import { overheadBytes, weigh } from './footprint.js'
-import type { KeyChanges } from './resources/queue/key-changes.js'
 import type { StoreView } from './view.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
@@ -46,15 +46,21 @@ export function growthOf(view: StoreView, ops: readonly Op[]): Footprint {
   return growth
 }
 
-/** The growth by the keys that a job commits. */
-export function growthByKeys(view: StoreView, keys: KeyChanges, namespace: string | undefined): Footprint {
-  return growthOf(view, [{ op: 'queue.add', queue: '', jobs: [], keys, ...inNamespace(namespace) }])
+/** The growth by the keys that an attempt commits, and by its step. */
+export function growthByEnd(
+  view: StoreView,
+  { queue, namespace }: Pick<OpOf<'queue.exchange'>, 'queue' | 'namespace'>,
+  { id, keys, step: { data, graph } = {} }: OpOf<'queue.exchange'>['ends'][number],
+): Footprint {
+  const growth = growthOf(view, [{ op: 'queue.add', queue, jobs: [], ...(keys && { keys }), ...inNamespace(namespace) }])
+  const dataBytes = data === undefined ? 0 : data.length - (view.queues.index(keyIn(namespace, queue)).get(id)?.data.length ?? 0)
+  return { ...growth, heapBytes: growth.heapBytes + dataBytes + growthByGraph(graph) }
 }
 
 function heapGrowthOf(view: StoreView, op: Op): number {
   switch (op.op) {
     case 'queue.add':
-      return growthByJobs(view, op)
+      return growthByJobs(view, op) + growthByGraph(op.graph)
     case 'queue.schedule': {
       const was = view.queues.schedules.get(jobKey(keyIn(op.namespace, op.queue), op.job[0]))
       return was === undefined ? overheadBytes.schedule + textBytesOf(op.job) : op.job[1].length - was.data.length
@@ -85,6 +91,12 @@ function growthByJobs({ queues }: StoreView, { queue, namespace, jobs, replace }
     if (was === undefined) return overheadBytes.job + textBytesOf(job)
     return replace === undefined ? 0 : Math.max(0, job[1].length - was.data.length)
   })
+}
+
+function growthByGraph(graph: JobGraph | undefined): number {
+  if (graph === undefined) return 0
+  const jobs = sumBy(graph.prepared, ([, job]) => overheadBytes.job + textBytesOf(job))
+  return jobs + sumBy(waitsOf(graph), ([after]) => after.length * linkBytes)
 }
 
 function textBytesOf([id, data, , , group]: NewJob): number {

@@ -18,8 +18,7 @@ import {
 import type { Op } from './command.js'
 import { evictableBytes } from './eviction.js'
 import { footprintOf, overheadBytes, total } from './footprint.js'
-import { growthByKeys, growthOf } from './growth.js'
-import type { KeyChanges } from './resources/queue/key-changes.js'
+import { growthByEnd, growthOf } from './growth.js'
 import type { StoreView } from './view.js'
 
 export interface VoterMemory {
@@ -91,12 +90,13 @@ export class MemoryGuard {
   withinReserve(view: StoreView, ops: readonly Op[]): { readonly ops: readonly Op[]; readonly growth?: Footprint } {
     const [op] = ops
     if (ops.length !== 1 || (op?.op !== 'queue.exchange' && op?.op !== 'queue.endLate')) return { ops }
-    if (op.ends.every(({ error, keys }) => error === undefined && keys === undefined)) return { ops }
+    const commits = ({ keys, step }: (typeof op.ends)[number]): boolean => keys !== undefined || step !== undefined
+    if (op.ends.every((end) => end.error === undefined && !commits(end))) return { ops }
     const [data, canLimit] = [footprintOf(view), supports(view.cluster, 'shortJobErrors')]
     const ratio = Math.max(0, ...this.voters().map(({ memory }) => memoryUse(data, memory).ratio))
     let growth: Footprint = { heapBytes: 0, bufferBytes: 0 }
-    const fits = (keys: KeyChanges): boolean => {
-      const { heapBytes, bufferBytes } = growthByKeys(view, keys, op.namespace)
+    const fits = (end: (typeof op.ends)[number]): boolean => {
+      const { heapBytes, bufferBytes } = growthByEnd(view, op, end)
       if (heapBytes <= 0 && bufferBytes <= 0) return true
       const sum = { heapBytes: growth.heapBytes + heapBytes, bufferBytes: growth.bufferBytes + bufferBytes }
       if (this.#rejectionBeyond(reserveRatio, view, sum) !== undefined) return false
@@ -104,11 +104,11 @@ export class MemoryGuard {
       return true
     }
     const ends = op.ends.map((end) => {
-      const checked = canLimit && end.keys !== undefined && !fits(end.keys) ? { ...end, lacksMemory: true } : end
-      if (ratio <= 1 || (end.error === undefined && end.keys === undefined)) return checked
+      const checked = canLimit && commits(end) && !fits(end) ? { ...end, lacksMemory: true } : end
+      if (ratio <= 1 || (end.error === undefined && !commits(end))) return checked
       const { stack: _, error, ...rest } = checked
       // Only the stored error tells a worker that its commit has failed.
-      const errorsMax = ratio > (end.keys === undefined ? 1 : reserveRatio) + errorsShare ? 0 : 1
+      const errorsMax = ratio > (commits(end) ? reserveRatio : 1) + errorsShare ? 0 : 1
       return {
         ...rest,
         ...(error !== undefined && { error: error.slice(0, errorCharsMax).toWellFormed() }),

@@ -33,6 +33,7 @@ const programs: Readonly<Record<string, Program>> = {
     signal: 'SIGINT',
   },
   'from-redis': { prints: /^sending to ada@example\.com\n$/ },
+  'job-flows': { prints: /^sent the payment for order 7 to ada@example\.com\n$/ },
   'job-schedules': {
     prints: /^sending the report of user 1\n/m,
     trigger: 'await reports.add({ user: 1 })',

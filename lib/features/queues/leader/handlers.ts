@@ -5,13 +5,15 @@
  * identifies that exchange. To save a round trip, the leader may take jobs for a worker before it asks (an "early take").
  */
 
+import { isSkeinError } from '../../../base/errors.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
-import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
+import { errorCharsMax, isStep, jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { jobFlowMethods } from '../../../protocol/contract/apps/job-flows.js'
 import type { queueMethods } from '../../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
@@ -23,6 +25,7 @@ import { responsesOf, transactionOps } from '../../kv/handlers.js'
 import type { BacklogHandover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentFullJob, presentQueue, takenJob } from './present.js'
+import { linksOf, pageOfDependencies } from './present-flows.js'
 import type { QueueController } from './queue-controller.js'
 
 export interface QueueDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
@@ -40,11 +43,23 @@ const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as con
 /** Early takes are put back before these operations, so that a job that no worker has received does not count as active. */
 const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel', 'queue.configure'])
 
-export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods> {
+export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods | keyof typeof jobFlowMethods> {
   const { store } = deps
   const submit = (op: QueueOp, context: CallContext) => {
     if (opsOnUnstartedJobs.has(op.op)) controller()?.workers.prefetcher.withdrawFrom(keyIn(context.namespace, op.queue))
     return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+  }
+  /** A cluster that cannot store steps yet fails those attempts, so that the worker keeps its lease and its other jobs. */
+  const report = (op: Extract<QueueOp, { ends: unknown }>, context: CallContext) => {
+    if (!op.ends.some(isStep)) return submit(op, context)
+    return submit(op, context).catch((error: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.reason !== 'upgrade-required') throw error
+      const failure = { outcome: 'failed', error: error.message.slice(0, errorCharsMax) } as const
+      return submit(
+        { ...op, ends: op.ends.map((end) => (isStep(end) ? { id: end.id, turn: end.turn, ...failure } : end)) },
+        context,
+      )
+    })
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
   const controller = () => (deps.leading() ? deps.queueController() : undefined)
@@ -110,7 +125,11 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     // MaxListenersExceededWarning.
     'queues.add': async ({ queue, entries }, { signal: _, ...context }) => {
       const added = Promise.allSettled(entries.map((entry) => add(queue, entry, context)))
-      if (entries.some(({ jobs }) => jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')))
+      if (
+        entries.some(
+          ({ jobs, graph }) => graph === undefined && jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === ''),
+        )
+      )
         controller()?.workers.proposed(keyIn(context.namespace, queue))
       return responsesOf('queues.add', await added, context)
     },
@@ -124,14 +143,14 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       const isRepeated = store.view().outcomeOf(requestId) !== undefined
       const arrived = controller()?.workers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
       const isApplied = isOnlyTake && arrived?.early !== undefined && (await arrived.early)
-      if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
+      if (!isApplied) await report({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
       const jobs = store.view().queues.takenIn(lease, turn)
       arrived?.done(Math.max(0, take - jobs.length), nextTurn)
       return jobs.map(takenJob)
     },
     // Reports attempts that ended after their worker had lost its lease.
-    'queues.endLate': async (report, context) => {
-      await submit({ op: 'queue.endLate', ...report }, context)
+    'queues.endLate': async (late, context) => {
+      await report({ op: 'queue.endLate', ...late }, context)
       return null
     },
     // Stores progress and log lines. Returns the Raft term, by which the worker notices a new leader.
@@ -166,8 +185,11 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       pageOfJobs(store, keyIn(namespace, queue), filter, controller()?.activity.updates),
     'queues.job': async ({ queue, id }, context) => {
       const job = indexOf(queue, context).get(id)
-      return job === undefined ? null : presentFullJob(store, job, controller()?.activity.updates)
+      if (job === undefined) return null
+      return { ...presentFullJob(store, job, controller()?.activity.updates), ...linksOf(store.view().queues, job) }
     },
+    'queues.dependencies': async (request, context) =>
+      pageOfDependencies(store.view().queues, indexOf(request.queue, context).get(request.id), request),
     'queues.retry': (params, context) => applyInBatches({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {
       const states: QueueJobState[] = purgeOrder.filter((state) => params.states.includes(state))

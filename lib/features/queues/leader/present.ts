@@ -15,8 +15,8 @@ import {
   type QueueRecord,
 } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { JobEnding } from '../../../protocol/contract/apps/job-flows.js'
 import type {
-  JobEnding,
   QueueJob,
   QueueJobPage,
   QueueJobSummary,
@@ -24,6 +24,7 @@ import type {
   Revocation,
   TakenJob,
 } from '../../../protocol/contract/apps/queues.js'
+import type { JobIndexView } from '../../../protocol/store/resources/queue/job-index.js'
 import { defaultKeepDead } from '../../../protocol/store/resources/queue/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { StoreView } from '../../../protocol/store/view.js'
@@ -41,6 +42,7 @@ export function presentQueue(record: QueueRecord, view: StoreView, nowMs: number
     ...inNamespace(namespace),
     counts: Object.fromEntries(jobStates.map((state) => [state, index.count(state)])) as QueueStatus['counts'],
     oldestWaitingMs: Math.max(0, nowMs - (index.first('waiting')?.atMs ?? nowMs)),
+    oldestBlockedMs: oldestBlockedMs(index, nowMs),
     sizeBytes: index.sizeBytes,
     workers,
     ...(schedules > 0 && { schedules }),
@@ -50,6 +52,11 @@ export function presentQueue(record: QueueRecord, view: StoreView, nowMs: number
     ...settings,
     totals: { added, completed, failed, lost, dead },
   }
+}
+
+/** Jobs that wait for their dependencies do not count, because a flow may rightly take days. */
+export function oldestBlockedMs(index: JobIndexView, nowMs: number): number {
+  return Math.max(0, nowMs - (index.first('blocked', 'unheld')?.atMs ?? nowMs))
 }
 
 export function presentFullJob(
@@ -128,9 +135,17 @@ export function pageOfJobs(
  * response arrived, so only it can release the job.
  */
 export function takenJob(job: JobRecord): TakenJob {
-  const { id, data, tries, group, policy } = job
+  const { id, data, tries, group, policy, flow } = job
   // `[id, data, attempt, group, timeoutMs, failuresLeft]`. A `failuresLeft` of 0 marks a revoked job.
-  return [id, asBytes(data), Math.max(1, tries.attempt), group, policy[3], isRevoked(job) ? 0 : policy[0] - tries.failures]
+  const taken = [
+    id,
+    asBytes(data),
+    Math.max(1, tries.attempt),
+    group,
+    policy[3],
+    isRevoked(job) ? 0 : policy[0] - tries.failures,
+  ] as const
+  return flow === undefined && tries.retriedAfter === undefined ? taken : [...taken, tries.retriedAfter ?? 0, flow !== undefined]
 }
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Reports problems of job queues in `skein status`: dead (dead-letter) jobs, hung or blocking handlers, schedules that add no
+ * Reports problems of job queues in `skein status`: dead (dead-letter) jobs, stuck flows and groups, hung or blocking handlers, schedules that add no
  * jobs, and jobs that no worker takes. Pure.
  */
 
@@ -11,12 +11,14 @@ import {
   recovered,
   unknownBecause,
 } from '../../../control/manager/problem-outcome.js'
+import { partsOfJobKey, progressOfDependency } from '../../../model/apps/job-flow.js'
 import { nameKey } from '../../../model/apps/lease.js'
 import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
 import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { shareOfQueueStorage } from '../../../protocol/store/resources/queue/capacity.js'
 import { findFullStorage } from './full-storage.js'
+import { oldestBlockedMs } from './present.js'
 
 /** Dead jobs are never evicted, so the problem escalates while most of the storage is still free. */
 const deadShareMax = 0.25
@@ -26,6 +28,8 @@ const absentMs = 10_000
 const hungMs = 30_000
 /** A schedule with a short interval skips a few times whenever one job is slow. */
 const skippingMs = 30_000
+/** As in the shipped alert. */
+const behindGroupMs = 600_000
 
 export const queueProblems = {
   finders: [findQueues, findFullStorage],
@@ -34,9 +38,16 @@ export const queueProblems = {
 
 export function* findQueues(context: ProblemContext): Generator<FoundProblem> {
   for (const queue of context.view.queues.all())
-    yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofDelayedSchedules, ofSkippingSchedules, ofNoWorker].flatMap(
-      (find) => find(context, queue) ?? [],
-    )
+    yield* [
+      ofDeadJobs,
+      ofFailedDependencies,
+      ofStuckGroup,
+      ofHungHandlers,
+      ofBlockedWorker,
+      ofDelayedSchedules,
+      ofSkippingSchedules,
+      ofNoWorker,
+    ].flatMap((find) => find(context, queue) ?? [])
 }
 
 function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
@@ -56,6 +67,33 @@ function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): FoundProblem 
     }),
     remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
     sinceMs: oldest.atMs,
+  }
+}
+
+function ofFailedDependencies({ view: { queues } }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
+  const key = nameKey(queue)
+  const stuck = [...queues.dependencies.stuckIn(key)]
+    .flatMap(({ id }) => queues.index(key).get(id) ?? [])
+    .filter(({ flow }) => flow?.isHeld)
+  if (stuck.length === 0) return undefined
+  const oldest = stuck.reduce((a, b) => (b.seq < a.seq ? b : a))
+  const [cause = ''] =
+    oldest.flow?.after.find(([each, ignores]) => !ignores && progressOfDependency(queues.job(each)) === 'failed') ?? []
+  const [{ name }, state] = [partsOfJobKey(cause), queues.job(cause)?.state]
+  return {
+    ...commonFields(queue, 'dependencies', `has ${pluralize(stuck.length, 'job')} blocked by a failed dependency`),
+    detail: `${stuck.length === 1 ? 'it' : 'the oldest'} waits for a ${state} job of queue ${name}`,
+    remedy: `skein queue jobs ${asArgument({ name })} --state ${state} lists it; resume the flow with skein queue retry ${asArgument({ name })} ID, or cancel the blocked jobs`,
+  }
+}
+
+function ofStuckGroup({ view, nowMs }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
+  const [name, isStuck] = [asArgument(queue), oldestBlockedMs(view.queues.index(nameKey(queue)), nowMs) >= behindGroupMs]
+  if (queue.isPaused || !isStuck) return undefined
+  return {
+    ...commonFields(queue, 'groups', 'has jobs that are stuck behind their group'),
+    detail: 'they have been due for over ten minutes; the first job of a group hangs or is delayed, or the group cannot keep up',
+    remedy: `skein queue jobs ${name} shows the groups; if a job hangs, run skein queue cancel ${name} ID --force, and give such jobs a timeoutMs`,
   }
 }
 
@@ -139,6 +177,10 @@ function endOfQueue({ view, workersOf }: ProblemContext, subject: string): Probl
   const [queue, workers] = [view.queues.record(key), workersOf(key)]
   if (queue === undefined) return closedBecause('the queue was removed')
   if (what === 'dead') return closedBecause('its dead jobs were retried or deleted')
+  if (what === 'dependencies')
+    return closedBecause('the dependencies were retried, or the blocked jobs were cancelled or deleted')
+  if (what === 'groups')
+    return closedBecause(queue.isPaused ? 'the queue was paused' : 'those jobs have started, or were cancelled or deleted')
   if (what === 'hung') return closedBecause('those handlers have finished, or were abandoned')
   if (what === 'schedules') return closedBecause('those schedules have added their jobs, or were removed')
   if (what === 'skips')
@@ -154,6 +196,6 @@ function commonFields(queue: QueueRecord, what: string, message: string) {
 }
 
 /** A remedy may be pasted into a shell. */
-function asArgument({ name }: QueueRecord): string {
+function asArgument({ name }: Pick<QueueRecord, 'name'>): string {
   return /^\w[-\w.:/]*$/.test(name) ? name : 'NAME'
 }

@@ -1,7 +1,7 @@
 /** Streams the final outcomes ("endings") of queue jobs from the leader to the callers that await their results. */
 
 import { isFinished, type JobRecord, jobKey, resultBytesMax } from '../../../model/apps/queue.js'
-import type { JobEnding } from '../../../protocol/contract/apps/queues.js'
+import type { JobEnding } from '../../../protocol/contract/apps/job-flows.js'
 import { WakeFeed } from './feed.js'
 import { endingOf } from './present.js'
 

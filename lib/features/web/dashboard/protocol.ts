@@ -171,6 +171,7 @@ export interface QueueRow {
   readonly counts: Readonly<Record<JobState, number>>
   readonly schedules: number
   readonly oldestWaitingMs: number
+  readonly oldestBlockedMs: number
   /** Undefined if the response is stale, because only the leader knows the workers. */
   readonly workers: number | undefined
   readonly throughput: Throughput | undefined
@@ -198,7 +199,15 @@ export interface ScheduleRow {
   readonly lastJob: string | undefined
 }
 
+/** `queue` is a name in the namespace of the job that they are linked to. */
+export interface JobLinks {
+  readonly total: number
+  readonly items: readonly { readonly queue: string; readonly id: string; readonly state: JobState }[]
+}
+
 export interface JobDetails extends JobRow {
+  readonly dependencies: JobLinks | undefined
+  readonly dependents: JobLinks | undefined
   readonly logs: readonly string[]
   readonly priority: number
   readonly attemptsMax: number

@@ -27,6 +27,7 @@ export class QueueMeter {
       counts: queue.counts,
       schedules: queue.schedules ?? 0,
       oldestWaitingMs: queue.oldestWaitingMs,
+      oldestBlockedMs: queue.oldestBlockedMs ?? 0,
       workers: stale ? undefined : queue.workers,
       throughput: first && throughputOf(first.totals.get(idOf(queue)), queue.totals, atMs - first.atMs),
     }))
@@ -52,9 +53,11 @@ export function scheduleRow(schedule: QueueSchedule): ScheduleRow {
 }
 
 export function jobDetails(job: QueueJob): JobDetails {
-  const { priority, attemptsMax, node, addedAt, data, result, errors, logs } = job
+  const { priority, attemptsMax, node, addedAt, data, result, errors, logs, dependencies, dependents } = job
   return {
     ...jobRow(job),
+    dependencies,
+    dependents,
     logs: logs.map(plainText),
     priority,
     attemptsMax,

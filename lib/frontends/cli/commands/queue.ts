@@ -28,14 +28,17 @@ export function addQueueCommands(program: Command, withSession: WithSession): vo
   const queue = program.command('queue').description('manage job queues')
   const add = (usage: string, description: string): Command => addSharedOptions(queue.command(usage).description(description))
   add('ls', 'list queues and their job counts').addOption(allNamespacesOption()).action(withSession(list))
-  add('inspect <queue> [id]', 'show a queue and its oldest dead-letter jobs, or a job with its data, progress and logs').action(
-    withSession(inspect),
-  )
+  add(
+    'inspect <queue> [id]',
+    'show a queue and its oldest dead-letter jobs, or a job with its data, dependencies, progress and logs',
+  ).action(withSession(inspect))
   add('jobs <queue>', 'list the jobs in a queue')
     .addOption(new Option('--state <state>', 'only list jobs in this state').choices(jobStates))
     .option('--limit <n>', 'maximum number of jobs to list (default 100)', count)
     .action(withSession(jobs))
-  add('retry <queue> [id...]', 'retry dead-letter jobs (default: all of them)').action(withSession(retry))
+  add('retry <queue> [id...]', 'retry dead-letter jobs (default: all of them), or cancelled jobs that others wait for').action(
+    withSession(retry),
+  )
   add('promote <queue> <id...>', 'start delayed jobs now').action(withSession(promote))
   add('cancel <queue> <id...>', 'cancel jobs permanently, aborting any that are running')
     .option('--force', 'unblock their groups, even though a handler may still be running')
@@ -60,11 +63,15 @@ async function list(session: CliSession): Promise<ExitCode> {
       .filter(isNotCancelled)
       .map((state) => ({ head: state.toUpperCase(), text: ({ counts }: QueueStatus) => String(counts[state]) })),
     { head: 'WORKERS', text: ({ workers }) => (queues.stale ? '-' : String(workers)) },
-    { head: 'OLDEST', text: ({ counts, oldestWaitingMs }) => (counts.waiting === 0 ? '-' : age(new Date(0), oldestWaitingMs)) },
+    { head: 'OLDEST', text: longestWait },
     { head: 'STATE', text: ({ isPaused }) => (isPaused ? 'paused' : 'running') },
   ]
   session.output.list(queues, columns, ({ name }) => name)
   return exitCodes.done
+}
+
+function longestWait({ counts, oldestWaitingMs, oldestBlockedMs = 0 }: QueueStatus): string {
+  return counts.waiting === 0 && oldestBlockedMs === 0 ? '-' : age(new Date(0), Math.max(oldestWaitingMs, oldestBlockedMs))
 }
 
 async function inspect(session: CliSession, name: string, id: string | undefined): Promise<ExitCode> {
@@ -182,7 +189,13 @@ async function purge(
   const { queues } = await requireQueue(session, name)
   const which = { ids: ids.length === 0 ? undefined : ids, states: o.all ? removable.filter(isNotCancelled) : o.state }
   const removed = await queues.purge(name, { ...session.call, ...which })
-  return report(session, name, ids, ['removed', removed], o.state ? 'unknown, or in another state' : 'unknown, or active')
+  return report(
+    session,
+    name,
+    ids,
+    ['removed', removed],
+    `unknown, ${o.state ? 'in another state' : 'active'}, or needed by other jobs`,
+  )
 }
 
 /** A queue can be paused before its first job. */

@@ -9,8 +9,10 @@
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
 import { lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
+import { isJobGraph, type JobGraph } from '../../../model/apps/job-flow.js'
 import { transactionItemsMax } from '../../../model/apps/kv.js'
 import {
+  dataBytesMax,
   delayMsMax,
   endOutcomes,
   errorCharsMax,
@@ -32,6 +34,7 @@ import { type Call, requestIdCharsMax } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { bytes, count, key as text } from '../schemas.js'
+import type { JobEnding, LinkedJobs } from './job-flows.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from './job-schedules.js'
 import { key } from './key.js'
 import { ttlSchema } from './kv.js'
@@ -65,6 +68,8 @@ export interface QueueStatus {
   readonly counts: Readonly<Record<QueueJobState, number>>
   /** How long the oldest waiting job has been due. 0 if no job waits. */
   readonly oldestWaitingMs: number
+  /** How long the oldest job that is blocked behind its group has been due. 0 if there is none. Absent from older managers. */
+  readonly oldestBlockedMs?: number
   /** The size of its jobs, with their results and errors. */
   readonly sizeBytes: number
   /** The calls of `work` that are connected to the leader. 0 in a stale response. */
@@ -91,7 +96,7 @@ export interface QueueStatus {
 
 /** When, where and why one attempt at a job failed. */
 export interface QueueJobError {
-  /** The number of the attempt, starting at 1. */
+  /** The number of the attempt, starting at 1. Unlike a handler's `attempt`, it keeps counting after `retry`. */
   readonly attempt: number
   /** When the attempt ended. */
   readonly at: Date
@@ -141,6 +146,10 @@ export interface QueueJob<Data = unknown, Result = unknown> extends QueueJobSumm
   readonly result: Result | undefined
   /** The newest lines that its attempts passed to `log`, oldest first. They are lost when the leader changes. */
   readonly logs: readonly string[]
+  /** The jobs that it waits for, or has waited for. Absent once it is completed or cancelled. */
+  readonly dependencies?: LinkedJobs
+  /** The jobs that wait for it, or still need its result. */
+  readonly dependents?: LinkedJobs
 }
 
 /** What has happened to a job. A state means that the job has entered it. `failed` is about one attempt, and precedes the next state. */
@@ -169,7 +178,7 @@ export interface QueueJobFilter {
 
 /** Chooses the jobs that `queues.purge` removes, by state or by id. */
 export interface QueuePurge {
-  /** Default: `completed` and `dead`, or with `ids` every state. `completed` includes `cancelled`. Active jobs are never removed. */
+  /** Default: `completed` and `dead`, or with `ids` every state. `completed` includes `cancelled`. Active jobs are never removed, nor are jobs whose dependents remain. */
   readonly states?: readonly Exclude<QueueJobState, 'active'>[] | undefined
   /** Only these jobs, at most 1,000. */
   readonly ids?: readonly string[] | undefined
@@ -185,7 +194,10 @@ export interface Queues {
   jobs(name: string, o?: Call & QueueJobFilter): Promise<QueueJobPage>
   /** Reads a job with its data and result. Resolves with undefined if it does not exist or is no longer retained. */
   job(name: string, id: string, o?: Call): Promise<QueueJob | undefined>
-  /** Requeues dead jobs with a fresh set of attempts, by default all of them. Resolves with the number of jobs. */
+  /**
+   * Requeues dead jobs with a fresh set of attempts, by default all of them. `ids` may also name cancelled jobs that others wait
+   * for. Resolves with the number of jobs.
+   */
   retry(name: string, o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
   /**
    * Cancels up to 1,000 unfinished jobs, and aborts those that are running. `force` unblocks their groups at once. Resolves with
@@ -219,6 +231,9 @@ export type TakenJob = readonly [
   group: string,
   timeoutMs: number,
   failuresLeft: number,
+  /** The handler counts attempts from here. */
+  retriedAfter?: number,
+  hasDependencies?: boolean,
 ]
 
 /** An attempt that its worker must abort. @internal */
@@ -230,17 +245,6 @@ export type Revocation = readonly [id: string, turn: string, reason: 'cancelled'
  */
 export type WorkerNotice =
   boolean | { readonly isReady: boolean; readonly revoked: readonly Revocation[]; readonly leaseMs?: number }
-
-/** `gone`: the job is not kept. A completed job with `error` has lost its result. @internal */
-export interface JobEnding {
-  readonly id: string
-  /** Repeats the job's entry in the request's `versions`. */
-  readonly version?: number
-  readonly state: 'completed' | 'dead' | 'cancelled' | 'gone'
-  readonly result?: Uint8Array
-  readonly error?: string
-  readonly stack?: string
-}
 
 /** What an attempt has reported. `updates` and `logged` count its calls of `progress` and `log`, and `lines` are the newest. @internal */
 export interface ActivityUpdate {
@@ -305,6 +309,8 @@ export const keyChangesSchema = v.strictObject({
   ),
 })
 
+const graph = v.optional(v.custom<JobGraph>(isJobGraph, 'expected a graph of jobs'))
+
 const end = v.strictObject({
   id: v.string(),
   turn: v.string(),
@@ -315,6 +321,8 @@ const end = v.strictObject({
   keys: v.optional(keyChangesSchema),
   /** With the outcome `released`: the handler has put the job off for this long. */
   delayMs: v.optional(v.pipe(count, v.maxValue(delayMsMax))),
+  /** With `delayMs`: the job's new data, and what it waits for. An empty step stores only `error`. */
+  step: v.optional(v.strictObject({ data: v.optional(v.pipe(bytes, v.maxLength(dataBytesMax))), graph })),
 })
 
 const notes = atMost(
@@ -348,6 +356,8 @@ export const queueMethods = {
           /** The indexes of the jobs that replace an existing job with the same id. */
           replace: v.optional(atMost(count, jobsPerCommand)),
           keys: v.optional(keyChangesSchema),
+          /** What `jobs` wait for. */
+          graph,
         }),
         jobsPerCommand,
       ),

@@ -116,6 +116,20 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
     t.ok(longMs < 4 * shortMs, `${longMs.toFixed(1)} ms, compared with ${shortMs.toFixed(1)} ms`)
   })
 
+  await t.test('a job links to what it waits for, and to what waits for it', async (t) => {
+    const receipts = createQueue(manager, 'receipts')
+    await receipts.add(null, { id: odd, after: [{ queue: 'mail', id: 'bounce/3' }] })
+    await find('bounce/3')
+    await job.getByText('Needed by').waitFor()
+    await job.getByRole('link', { name: odd }).click()
+    await job.getByText('Waits for').waitFor()
+    await saveScreenshots(page, 'flow')
+    await job.getByRole('link', { name: 'bounce/3' }).click()
+    await job.getByText('Needed by').waitFor()
+    t.equal(await page.locator('img').count(), 0)
+    await receipts.remove(odd)
+  })
+
   await t.test('throughput shows, a cancel aborts a running job, and dead jobs are retried', async (t) => {
     await mail.configure({ rateMax: 40 })
     let aborted: AbortSignal | undefined

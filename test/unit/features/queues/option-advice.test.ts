@@ -18,7 +18,7 @@ t.test("BullMQ's options are answered with skein's", async (t) => {
   for (const [given, meant] of Object.entries({ jobId: 'id', attempts: 'attemptsMax', delay: 'delayMs', backoff: 'backoffMs' }))
     await t.rejects(queue.add('x', { [given]: 1 }), refusal(new RegExp(`did you mean ${meant}\\?`)))
   for (const [given, meant] of Object.entries({ pattern: 'cron', tz: 'timezone', limit: 'runsMax', every: 'everyMs' }))
-    await t.rejects(queue.schedule('a', 'x', { [given]: 1 }), refusal(new RegExp(`did you mean ${meant}\\?`)))
+    await t.rejects(queue.schedule('a', 'x', { [given]: 1 } as never), refusal(new RegExp(`did you mean ${meant}\\?`)))
 })
 
 t.test("BullMQ's add(name, data) is told that a job has no name", async (t) => {

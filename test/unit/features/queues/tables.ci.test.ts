@@ -13,48 +13,9 @@ import { jobStates, jobsBytesMax, jobsMax, type NewJob } from '../../../../lib/m
 import type { NamespaceCounter } from '../../../../lib/protocol/store/collections/namespace-counter.js'
 import { OrderedList } from '../../../../lib/protocol/store/collections/ordered-list.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import {
-  applyCommand,
-  decodeCommand,
-  encodeCommand,
-  snapshotChunks,
-  Tables,
-  tablesFromChunks,
-} from '../../../../lib/protocol/store/index.js'
-import { found, newestLevel } from '../../protocol/store/harness.js'
+import { bytesOf, Replica } from './replica.js'
 
 const numRuns = Number(process.env.SKEIN_TEST_RUNS ?? 40)
-const bytesOf = (tables: Tables) => Buffer.concat([...snapshotChunks(tables)])
-
-/** One manager's tables. `run` applies operations as one atomic command. */
-class Replica {
-  tables = new Tables()
-  nowMs = 1_000
-
-  constructor() {
-    this.run(found, newestLevel)
-  }
-
-  run(...ops: Op[]) {
-    const index = this.tables.version + 1
-    const command = decodeCommand(encodeCommand({ requestId: `r${index}`, atMs: this.nowMs, by: 'leader', ops }))
-    return applyCommand(this.tables, command, index)
-  }
-
-  lease(): string {
-    this.run({ op: 'lease.open', wallMs: 0, nonce: 'n', node: 'w', epoch: 0, address: '', ttlMs: 1 })
-    return `n.${this.tables.version}`
-  }
-
-  async restart(): Promise<void> {
-    const bytes = bytesOf(this.tables)
-    this.tables = await tablesFromChunks(
-      (async function* () {
-        yield bytes
-      })(),
-    )
-  }
-}
 
 /** The last element is the retry policy: two attempts, with no backoff and no timeout. */
 const newJob = (id: string, { delayMs = 0, priority = 0, group = '', data = Uint8Array.of(200) } = {}): NewJob => [
@@ -133,6 +94,7 @@ class Model {
   play(step: Step): void {
     const turn = `t${++this.#nowMs}`
     this.#run({ op: 'queue.tidy', queue, count: 99 })
+    const blocked = this.jobs.filter((job) => this.stateOf(job) === 'blocked')
     if ('group' in step) this.#add(step)
     else if ('id' in step) this.#change(step)
     else if ('pick' in step) this.#end(step, turn)
@@ -142,6 +104,12 @@ class Model {
       this.#run({ op: 'queue.configure', queue, settings: { concurrencyMax: step.limit } })
       this.#limit = step.limit ?? Number.POSITIVE_INFINITY
     }
+    this.#unblock(blocked)
+  }
+
+  /** A job whose turn has come goes behind the jobs that wait already. */
+  #unblock(blocked: readonly ModelJob[]): void {
+    for (const job of blocked) if (this.stateOf(job) !== 'blocked') job.dueMs = Math.max(job.dueMs, this.#nowMs)
   }
 
   /** Runs the operation twice: first in a command that fails and must be rolled back, and then for real. */
@@ -214,8 +182,10 @@ class Model {
     for (const job of this.jobs) {
       // A lost job returns to the front of the waiting jobs of its priority.
       const dueMs = Math.min(job.dueMs, ...this.#waiting().map((each) => each.dueMs))
+      const blocked = this.jobs.filter((each) => this.stateOf(each) === 'blocked')
       for (const run of this.running) if (run.job.id === job.id) run.phase = 'lost'
       if (job.phase === 'active') Object.assign(job, { phase: ++job.losses < 3 ? 'open' : 'dead', dueMs })
+      this.#unblock(blocked)
     }
   }
 }

@@ -4,7 +4,8 @@ import { createQueue, RetryLaterError } from '../../../../lib/features/queues/in
 import { clock, pass, startPeer } from '../../support.js'
 
 t.test('a job is put off for the given time, uses no attempt, and keeps its place in its group', async (t) => {
-  const queue = createQueue<string, string>(await startPeer(t, {}), 'calls')
+  const peer = await startPeer(t, {})
+  const queue = createQueue<string, string>(peer, 'calls')
   const [runs, failures] = [[] as string[], [] as unknown[]]
   const beganMs = clock.now()
   queue.work(
@@ -25,6 +26,22 @@ t.test('a job is put off for the given time, uses no attempt, and keeps its plac
   t.strictSame(runs, ['first at 0 s', 'first at 30 s', 'first at 60 s', 'second at 60 s'])
   t.strictSame(failures, [])
   t.match(await queue.status(), { totals: { failed: 0, completed: 2 } })
+  t.equal(await peer.kv.getText('commits'), '4', 'a commit is applied with the delay')
+})
+
+t.test('a cause is stored without counting as a failure, and a retried job counts its attempts afresh', async (t) => {
+  const [queue, attempts] = [createQueue(await startPeer(t, {}), 'calls'), [] as number[]]
+  queue.work(({ attempt }) => {
+    attempts.push(attempt)
+    throw attempt < 3 ? new RetryLaterError({ delayMs: 1_000, cause: new Error('status 429') }) : new Error('gave up')
+  })
+  const job = await queue.add(null, { attemptsMax: 1 })
+  await t.rejects(job.result(), /gave up/)
+  t.match(await queue.get(job.id), { errors: [{ message: /429/, stack: /429/ }, { message: /429/ }, { message: /gave up/ }] })
+  await queue.retry()
+  await t.rejects(job.result(), /gave up/)
+  t.strictSame(attempts, [1, 2, 3, 1, 2, 3])
+  t.match(await queue.status(), { totals: { failed: 2 } })
 })
 
 t.test('a wrong delay is refused by name', async (t) => {

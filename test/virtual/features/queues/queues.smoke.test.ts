@@ -67,7 +67,8 @@ t.test('jobs, results and commits of the maximum size fit into their Raft comman
 
 t.test('a dead job keeps its errors, and can be retried', async (t) => {
   const queue = createQueue<null, number>(m2, 'flaky')
-  await using _ = queue.work(({ attempt }) => (attempt === 1 ? Promise.reject(new FinalError('no such user')) : attempt))
+  let runs = 0
+  await using _ = queue.work(() => (++runs === 1 ? Promise.reject(new FinalError('no such user')) : runs))
   const job = await queue.add(null)
   await t.rejects(job.result(), { code: 'ERR_SKEIN_JOB_FAILED', message: /no such user/ })
   t.hasStrict((await queue.get(job.id))?.errors, [{ attempt: 1, node: 'm2', reason: 'failed' }])

@@ -106,6 +106,14 @@ export function reclaimQueueCapacity(draft: StoreDraft, namespace: string | unde
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what, size: limit + 1, limit })
 }
 
+/** Like `reclaimQueueCapacity`, for jobs that the command has written already. */
+export function checkWrittenJobs(draft: StoreDraft, namespace: string | undefined, queue: string): void {
+  evictCompletedJobs(draft, namespace, { jobs: 0, bytes: 0 })
+  const isOver = (quota: 'queueJobs' | 'queueBytes'): number => Number(remainingCapacity(draft.tables, namespace, quota) < 0)
+  // A quota rejects only growth, so this names the limit that is exceeded.
+  reclaimQueueCapacity(draft, namespace, queue, { jobs: isOver('queueJobs'), bytes: isOver('queueBytes') })
+}
+
 /** Call this before a queue's first record is written. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
 export function admitQueue(draft: StoreDraft, namespace: string | undefined, queue: string): void {
   const view = draft.tables

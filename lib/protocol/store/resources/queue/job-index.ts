@@ -3,6 +3,7 @@
  * the same `group` run one at a time, in order. A job's `hold` names the lease of the worker that runs it; the hold is "revoked"
  * if the job was cancelled or replaced and that attempt has not ended yet. Pure.
  */
+import { bytesOfFlow } from '../../../../model/apps/job-flow.js'
 import {
   isFinished,
   isRevoked,
@@ -12,12 +13,8 @@ import {
   type QueueJobState,
 } from '../../../../model/apps/queue.js'
 import { OrderedList } from '../../collections/ordered-list.js'
+import { byTime, earlierOf, type JobSubset, StateList, type TimePosition } from './state-list.js'
 
-/**
- * `atMs` is when the job is due, began its attempt or finished, depending on its state. `seq` is the order in which jobs were
- * added.
- */
-export type TimePosition = Pick<JobRecord, 'atMs' | 'seq'>
 type GroupPosition = Pick<JobRecord, 'group' | 'seq'>
 export type JobIndexView = Omit<JobIndex, 'put'>
 
@@ -28,7 +25,6 @@ export type JobIndexView = Omit<JobIndex, 'put'>
  */
 const suspectLosses = 2
 
-const byTime = (a: TimePosition, b: TimePosition): number => a.atMs - b.atMs || a.seq - b.seq
 const byPriority = (a: JobRecord, b: JobRecord): number => b.priority - a.priority || byTime(a, b)
 const byGroup = (a: GroupPosition, b: GroupPosition): number => (a.group === b.group ? a.seq - b.seq : a.group < b.group ? -1 : 1)
 
@@ -36,21 +32,21 @@ export class JobIndex {
   /** The queue's key in the tables: `keyIn(namespace, name)`. */
   readonly key: string
   readonly #jobs = new Map<string, JobRecord>()
-  readonly #states = Object.fromEntries(jobStates.map((state) => [state, new OrderedList(byTime)])) as Record<
-    QueueJobState,
-    OrderedList<JobRecord, TimePosition>
-  >
+  readonly #states = Object.fromEntries(jobStates.map((state) => [state, new StateList()])) as Record<QueueJobState, StateList>
+  /** The ids of the jobs that have dependents. */
+  readonly #needed = new Set<string>()
   /** Each waiting job is in one of these two. */
   readonly #ready = new OrderedList<JobRecord>(byPriority)
   readonly #suspects = new OrderedList<JobRecord>(byPriority)
   readonly #leasesWithSuspect = new Map<string, number>()
-  /** The unfinished jobs that have a group. */
+  /** The unfinished jobs that have a group, except those that their dependencies hold back. */
   readonly #grouped = new OrderedList<JobRecord, GroupPosition>(byGroup)
   readonly #revoked = new Set<JobRecord>()
   readonly #revokedByGroup = new Map<string, JobRecord>()
   readonly #lostByGroup = new Map<string, JobRecord>()
   #reserved = 0
   #sizeBytes = 0
+  #spent = 0
   #spentBytes = 0
   #deadBytes = 0
 
@@ -64,13 +60,12 @@ export class JobIndex {
   get sizeBytes(): number {
     return this.#sizeBytes
   }
-  /** The number of completed and cancelled jobs. They are kept as history, and may be evicted for new jobs. */
+  /** The number of completed and cancelled jobs that no job needs. They are kept as history, and may be evicted for new jobs. */
   get spent(): number {
-    return this.#states.completed.size + this.#states.cancelled.size
+    return this.#spent
   }
   get firstSpent(): JobRecord | undefined {
-    const [completed, cancelled] = [this.#states.completed.first, this.#states.cancelled.first]
-    return cancelled !== undefined && (completed === undefined || byTime(cancelled, completed) < 0) ? cancelled : completed
+    return earlierOf(this.first('completed', 'unneeded'), this.first('cancelled', 'unneeded'))
   }
   /** The jobs with a revoked hold, in no fixed order. */
   get revoked(): ReadonlySet<JobRecord> {
@@ -85,16 +80,16 @@ export class JobIndex {
   get(id: string): JobRecord | undefined {
     return this.#jobs.get(id)
   }
-  count(state: QueueJobState): number {
-    return this.#states[state].size
+  count(state: QueueJobState, subset: JobSubset = 'all'): number {
+    return this.#states[state].count(subset)
   }
   /** The job with the earliest `atMs`. */
-  first(state: QueueJobState): JobRecord | undefined {
-    return this.#states[state].first
+  first(state: QueueJobState, subset: JobSubset = 'all'): JobRecord | undefined {
+    return this.#states[state].first(subset)
   }
   /** Ordered by `atMs`. */
-  slice(state: QueueJobState, count: number, from?: TimePosition): readonly JobRecord[] {
-    return this.#states[state].slice(count, from)
+  slice(state: QueueJobState, count: number, from?: TimePosition, subset: JobSubset = 'all'): readonly JobRecord[] {
+    return this.#states[state].slice(subset, count, from)
   }
   /** The earliest delayed jobs, except those that are reserved for a late result from a worker whose lease expired. */
   nextDue(count: number): readonly JobRecord[] {
@@ -117,31 +112,35 @@ export class JobIndex {
     return suspect !== undefined && (ready === undefined || byPriority(suspect, ready) < 0) ? suspect : ready
   }
 
-  put(id: string, was: JobRecord | undefined, job: JobRecord | undefined): void {
-    if (was !== undefined) this.#updateIndexes(was, 'delete')
+  put(id: string, was: JobRecord | undefined, job: JobRecord | undefined, isNeeded: boolean): void {
+    if (was !== undefined) this.#updateIndexes(was, this.#needed.size > 0 && this.#needed.delete(id), 'delete')
     if (job === undefined) this.#jobs.delete(id)
     else {
       this.#jobs.set(job.id, job)
-      this.#updateIndexes(job, 'add')
+      if (isNeeded) this.#needed.add(job.id)
+      this.#updateIndexes(job, isNeeded, 'add')
     }
   }
 
-  #updateIndexes(job: JobRecord, action: 'add' | 'delete'): void {
+  #updateIndexes(job: JobRecord, isNeeded: boolean, action: 'add' | 'delete'): void {
     const by = action === 'add' ? 1 : -1
     const isSuspect = job.tries.losses >= suspectLosses
     // A job with a revoked hold is listed as `active`, because its attempt still runs.
     const state = listedState(job)
-    this.#states[state][action](job)
+    this.#states[state].update(job, isNeeded, action)
     if (job.tries.reservation !== undefined) this.#reserved += by
     if (isRevoked(job)) this.#revoked[action](job)
     // Only a revoked hold has a `group`: the group that its attempt still blocks.
     if (job.hold?.group) updateGroupMap(this.#revokedByGroup, job.hold.group, job, action)
     if (job.group !== '' && job.tries.lostTurn !== undefined) updateGroupMap(this.#lostByGroup, job.group, job, action)
     if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[action](job)
-    if (job.group !== '' && !isFinished(job)) this.#grouped[action](job)
+    if (job.group !== '' && !isFinished(job) && !job.flow?.isHeld) this.#grouped[action](job)
     const bytes = by * bytesOf(job)
     this.#sizeBytes += bytes
-    if (state === 'completed' || state === 'cancelled') this.#spentBytes += bytes
+    if (!isNeeded && (state === 'completed' || state === 'cancelled')) {
+      this.#spent += by
+      this.#spentBytes += bytes
+    }
     if (state === 'dead') this.#deadBytes += bytes
     if (!isSuspect || job.hold === undefined) return
     const count = (this.#leasesWithSuspect.get(job.hold.lease) ?? 0) + by
@@ -156,8 +155,8 @@ function updateGroupMap(jobs: Map<string, JobRecord>, group: string, job: JobRec
 }
 
 /** What counts against the limit on bytes. */
-export function bytesOf({ id, group, data, result, tries }: JobRecord): number {
-  let bytes = id.length + group.length + data.length + result.length
+export function bytesOf({ id, group, data, result, tries, flow }: JobRecord): number {
+  let bytes = id.length + group.length + data.length + result.length + bytesOfFlow(flow)
   for (const { message, stack = '' } of tries.errors) bytes += message.length + stack.length
   return bytes
 }

@@ -26,8 +26,8 @@ export function withJobState(
   hold: JobHold | undefined = undefined,
   result = '',
 ): JobRecord {
-  const { queue, id, seq, data, priority, group, policy, addedAtMs, addedIn } = job
-  return { queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result }
+  const { queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, flow } = job
+  return { queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result, flow }
 }
 
 export function withNextAttempt(tries: JobAttempts): JobAttempts {
@@ -64,4 +64,9 @@ export function internPolicy(policy: JobPolicy): JobPolicy {
   const last = lastPolicy
   if (policy[0] !== last[0] || policy[1] !== last[1] || policy[2] !== last[2] || policy[3] !== last[3]) lastPolicy = policy
   return lastPolicy
+}
+
+/** Marks whether the job's dependencies hold it back. */
+export function withHeld(job: JobRecord, isHeld: boolean): JobRecord {
+  return job.flow === undefined || job.flow.isHeld === isHeld ? job : { ...job, flow: { after: job.flow.after, isHeld } }
 }

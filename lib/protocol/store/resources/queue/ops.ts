@@ -17,37 +17,30 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
+import { neededBy } from '../../../../model/apps/job-flow.js'
 import { keyIn } from '../../../../model/apps/lease.js'
 import {
-  asText,
   isFinished,
   isNewJob,
   isRevoked,
+  type JobFlow,
   type JobRecord,
   jobStates,
   type NewJob,
   settingNames,
 } from '../../../../model/apps/queue.js'
-import { levelFor } from '../../../../model/capabilities.js'
+import { levelFor, supports } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { admitQueue, reclaimQueueCapacity } from './capacity.js'
-import { internPolicy, noAttempts, noLease, withJobState } from './job.js'
+import { checkWrittenJobs, reclaimQueueCapacity } from './capacity.js'
+import { addGraph, canRelink, jobGraph } from './flows.js'
+import { noAttempts, noLease, withJobState } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
 import { freeJobsOf, releaseReservedJobs } from './lost-jobs.js'
-import { hasJobHistory } from './queries.js'
-import {
-  cancelJob,
-  dropFinished,
-  dropJob,
-  emptyQueue,
-  endRevoked,
-  entryState,
-  settleQueue,
-  writeJob,
-  writeQueue,
-} from './transitions.js'
+import { addedInOf, appendJobs, existingOrNewQueue } from './new-jobs.js'
+import type { JobSubset } from './state-list.js'
+import { cancelJob, dropFinished, dropJob, endRevoked, entering, settleQueue, writeJob, writeQueue } from './transitions.js'
 
 /** A new job is the tuple `[id, data, delayMs, priority, group, policy]`. */
 export const newJob: Reader<NewJob> = (value, path) => {
@@ -57,6 +50,10 @@ export const newJob: Reader<NewJob> = (value, path) => {
 const naturalOrNull: Reader<number | null> = (value, path) => (value === null ? null : natural(value, path))
 /** The jobs with these ids, or else the first `count` in the state. */
 const jobSelector = { queue: string, ids: optional(array(string)), count: natural }
+interface JobSelection {
+  readonly ids?: readonly string[]
+  readonly count: number
+}
 
 /**
  * With `isAnonymous`, the log entry does not name the requester. `settleQueue(draft, key, n)` drops up to `n` finished jobs that
@@ -65,31 +62,41 @@ const jobSelector = { queue: string, ids: optional(array(string)), count: natura
 export const queueOps = {
   /**
    * Skips a job whose id already exists, unless `replace` lists its position. If it skips all jobs, it also skips the key-value
-   * changes in `keys`. The result is the first new `seq`.
+   * changes in `keys`. `graph` says what the jobs wait for. The result is the first new `seq`.
    */
   'queue.add': operationInNamespace(
     {
       isAnonymous: true,
-      fields: { queue: string, jobs: array(newJob), keys: optional(keyChanges), replace: optional(array(natural)) },
+      fields: {
+        queue: string,
+        jobs: array(newJob),
+        keys: optional(keyChanges),
+        replace: optional(array(natural)),
+        graph: optional(jobGraph),
+      },
     },
-    (draft, { queue: name, jobs, keys, replace, namespace }) => {
+    (draft, { queue: name, jobs, keys, replace, graph, namespace }) => {
       const [{ queues }, key] = [draft.tables, keyIn(namespace, name)]
-      const fresh = withoutDuplicates(draft, key, jobs, new Set(replace))
+      const positions = withoutDuplicates(draft, key, jobs, new Set(replace))
+      const fresh = positions.map((at) => jobs[at] as NewJob)
       const addedIn = fresh.map(([id]) => addedInOf(draft, replace && queues.index(key).get(id)))
-      if (fresh.length > 0) {
-        if (keys !== undefined) changeKeys(draft, keys, namespace)
-        const bytes = sumBy(fresh, ([id, data, , , group]) => id.length + data.length + group.length)
-        const running = replace === undefined ? 0 : endReplacedJobs(draft, key, fresh)
-        reclaimQueueCapacity(draft, namespace, name, { jobs: fresh.length - running, bytes })
+      const append = (flows: readonly (JobFlow | undefined)[] = []): void => {
+        const appended = fresh.map((job, at) => ({ job, flow: flows[at], addedIn: addedIn[at] }))
+        draft.result = appendJobs(draft, namespace, name, appended)
       }
-      const was = existingOrNewQueue(draft, name, namespace)
-      let seq = was.nextSeq
-      // Reuse the index's key string, so that all jobs of the queue share one copy in memory.
-      for (const [at, job] of fresh.entries())
-        writeJob(draft, newRecord(draft, queues.index(key).key || key, seq++, addedIn[at] ?? 0, job))
-      writeQueue(draft, key, { ...was, nextSeq: seq, added: was.added + fresh.length })
-      draft.result = was.nextSeq
+      if (fresh.length === 0) return append()
+      if (keys !== undefined) changeKeys(draft, keys, namespace)
+      const running = replace === undefined ? 0 : endReplacedJobs(draft, key, fresh)
+      if (graph === undefined) {
+        const bytes = sumBy(fresh, ([id, data, , , group]) => id.length + data.length + group.length)
+        reclaimQueueCapacity(draft, namespace, name, { jobs: fresh.length - running, bytes })
+        return append()
+      }
+      const roots = positions.map((at) => ({ queue: name, id: (jobs[at] as NewJob)[0], wait: graph.waits[at] ?? null }))
+      addGraph(draft, namespace, roots, graph.prepared, append)
+      checkWrittenJobs(draft, namespace, name)
     },
+    ({ graph }) => graph && { what: 'after', level: levelFor('jobFlows') },
   ),
   /** Skips finished jobs. `force` ends the holds too, also of jobs cancelled earlier. The result is the number of changed jobs. */
   'queue.cancel': operationInNamespace(
@@ -134,28 +141,33 @@ export const queueOps = {
       })
     },
   ),
-  /** Dead jobs start afresh, at the end of their groups. They keep their errors. The result is their number. */
+  /**
+   * Dead jobs start afresh, at the end of their groups. They keep their errors. So does a cancelled job that has dependents, if
+   * `ids` names it. The result is their number.
+   */
   'queue.retry': operationInNamespace({ fields: jobSelector }, (draft, { queue, namespace, ...which }) => {
-    const key = keyIn(namespace, queue)
-    const [was, jobs] = [draft.tables.queues.record(key), selectJobs(draft, key, ['dead'], which)]
-    draft.result = jobs.length
+    const [{ queues, cluster }, key] = [draft.tables, keyIn(namespace, queue)]
+    const was = queues.record(key)
+    draft.result = 0
     if (was === undefined) return
     let seq = was.nextSeq
-    for (const job of jobs) {
-      const tries = { ...job.tries, failures: 0, losses: 0 }
-      writeJob(draft, withJobState({ ...job, seq: seq++ }, entryState(draft, key, job.group, draft.atMs), draft.atMs, tries))
+    for (const job of selectJobs(draft, key, which.ids === undefined ? ['dead'] : ['dead', 'cancelled'], which)) {
+      if (job.state === 'cancelled' && (job.hold || !queues.dependencies.isNeeded(key, job.id) || !canRelink(queues, job)))
+        continue
+      const counted = supports(cluster, 'jobTurns') && job.tries.attempt > 0 && { retriedAfter: job.tries.attempt }
+      const tries = { ...job.tries, failures: 0, losses: 0, ...counted }
+      writeJob(draft, entering(draft, { ...job, seq: seq++, atMs: draft.atMs, tries }))
     }
     writeQueue(draft, key, { ...was, nextSeq: seq })
+    draft.result = seq - was.nextSeq
   }),
-  /** Never removes a job that a worker holds. The result is the number of removed jobs. */
+  /** Never removes a job that a worker holds, or one whose dependents remain. The result is the number of removed jobs. */
   'queue.purge': operationInNamespace(
     { fields: { ...jobSelector, states: array(oneOf(...jobStates)) } },
     (draft, { queue, namespace, states, ...which }) => {
       const key = keyIn(namespace, queue)
-      const jobs = selectJobs(draft, key, states, which).filter(({ hold }) => hold === undefined)
-      for (const job of jobs) dropJob(draft, job)
+      draft.result = purgeJobs(draft, key, states, which, draft.tables.namespace(namespace ?? '')?.isPurging === true)
       settleQueue(draft, key, 0)
-      draft.result = jobs.length
     },
   ),
   /**
@@ -191,34 +203,46 @@ export const queueOps = {
   ),
 }
 
-export function existingOrNewQueue(draft: StoreDraft, name: string, namespace: string | undefined) {
-  const found = draft.tables.queues.record(keyIn(namespace, name))
-  if (found === undefined) admitQueue(draft, namespace, name)
-  return found ?? emptyQueue(name, namespace)
+/** @param isWholeNamespace All dependents are about to go too, so no job is kept for them. */
+function purgeJobs(
+  draft: StoreDraft,
+  key: string,
+  states: readonly JobRecord['state'][],
+  which: JobSelection,
+  isWholeNamespace: boolean,
+): number {
+  const [{ queues }, ids] = [draft.tables, which.ids && new Set(which.ids)]
+  const jobs = [...selectJobs(draft, key, states, which, isWholeNamespace ? 'all' : 'unneeded')]
+  let removed = 0
+  // The list grows by the dependencies of each removed job, so that a chain goes in one command.
+  for (const job of jobs) {
+    if (ids === undefined && removed === which.count) break
+    if (job.hold !== undefined || queues.index(key).get(job.id) === undefined) continue
+    if (!isWholeNamespace && queues.dependencies.isNeeded(key, job.id)) continue
+    dropJob(draft, job)
+    removed++
+    for (const [dependency] of neededBy(job) ?? []) {
+      const next = queues.job(dependency)
+      if (next?.queue === key && states.includes(next.state) && (ids?.has(next.id) ?? true)) jobs.push(next)
+    }
+  }
+  return removed
 }
 
+/** The positions of the jobs to add. */
 function withoutDuplicates(
   { tables }: StoreDraft,
   key: string,
   jobs: readonly NewJob[],
   replace: ReadonlySet<number>,
-): readonly NewJob[] {
-  const [index, fresh] = [tables.queues.index(key), new Map<string, NewJob>()]
+): readonly number[] {
+  const [index, fresh] = [tables.queues.index(key), new Map<string, number>()]
   for (const [at, job] of jobs.entries()) {
     if (replace.has(at)) fresh.delete(job[0])
     else if (fresh.has(job[0]) || index.get(job[0]) !== undefined) continue
-    fresh.set(job[0], job)
+    fresh.set(job[0], at)
   }
   return [...fresh.values()]
-}
-
-/**
- * The log index that distinguishes a new job from others with its id. A job that is replaced before it finishes has no result, so
- * the replacement inherits its index, and its callers get the replacement's result.
- */
-export function addedInOf(draft: StoreDraft, replaced?: JobRecord): number {
-  if (replaced !== undefined && !isFinished(replaced)) return replaced.addedIn
-  return hasJobHistory(draft.tables) ? draft.version : 0
 }
 
 /** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
@@ -232,41 +256,15 @@ function endReplacedJobs(draft: StoreDraft, key: string, jobs: readonly NewJob[]
   return earlier.filter(({ hold }) => hold !== undefined).length
 }
 
-function newRecord(
-  draft: StoreDraft,
-  queue: string,
-  seq: number,
-  addedIn: number,
-  [id, data, delayMs, priority, group, policy]: NewJob,
-): JobRecord {
-  const [addedAtMs, atMs] = [draft.atMs, draft.atMs + delayMs]
-  // If the replaced job still runs, the new job takes over its revoked hold, and stays blocked until that attempt ends.
-  const hold = draft.tables.queues.index(queue).get(id)?.hold
-  return {
-    queue,
-    id,
-    seq,
-    data: asText(data),
-    priority,
-    group,
-    policy: internPolicy(policy),
-    addedAtMs,
-    addedIn,
-    state: hold === undefined ? entryState(draft, queue, group, atMs) : 'blocked',
-    atMs,
-    tries: noAttempts,
-    hold,
-    result: '',
-  }
-}
-
 function selectJobs(
   { tables }: StoreDraft,
   key: string,
   states: readonly JobRecord['state'][],
-  { ids, count }: { readonly ids?: readonly string[]; readonly count: number },
+  { ids, count }: JobSelection,
+  subset: JobSubset = 'all',
 ): readonly JobRecord[] {
   const index = tables.queues.index(key)
-  if (ids === undefined) return [...new Set(states)].flatMap((state) => index.slice(state, count)).slice(0, count)
+  if (ids === undefined)
+    return [...new Set(states)].flatMap((state) => index.slice(state, count, undefined, subset)).slice(0, count)
   return [...new Set(ids)].flatMap((id) => index.get(id) ?? []).filter(({ state }) => states.includes(state))
 }

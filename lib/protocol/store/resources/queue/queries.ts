@@ -48,7 +48,7 @@ export function nextFor(queues: QueueView, key: string, lease: string): JobRecor
 
 /**
  * The finished job that retention deletes next, and when. `atMs: 0` means at once. "Spent" jobs are the completed and cancelled
- * ones; dead-lettered jobs have their own limit, and do not expire.
+ * ones; dead-lettered jobs have their own limit, and do not expire. Retention neither counts nor deletes a job that has dependents.
  */
 export function nextToDrop(
   view: Pick<StoreView, 'cluster' | 'queues'>,
@@ -56,8 +56,9 @@ export function nextToDrop(
 ): { readonly job: JobRecord; readonly atMs: number } | undefined {
   const { queues } = view
   const [settings, index] = [queues.record(key)?.settings, queues.index(key)]
-  const [dead, job] = [index.first('dead'), index.firstSpent]
-  if (dead !== undefined && index.count('dead') > (settings?.keepDead ?? defaultKeepDead(view))) return { job: dead, atMs: 0 }
+  const [dead, job] = [index.first('dead', 'unneeded'), index.firstSpent]
+  if (dead !== undefined && index.count('dead', 'unneeded') > (settings?.keepDead ?? defaultKeepDead(view)))
+    return { job: dead, atMs: 0 }
   if (job === undefined) return undefined
   const isOver = index.spent > (settings?.keepCompleted ?? defaultKeep.keepCompleted) || index.spentBytes > spentBytesMax
   return { job, atMs: isOver ? 0 : job.atMs + (settings?.keepMs ?? defaultKeep.keepMs) }

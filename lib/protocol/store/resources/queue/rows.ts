@@ -31,6 +31,7 @@ import {
   isPolicy,
   type JobAttempts,
   type JobError,
+  type JobFlow,
   type JobHold,
   type JobRecord,
   jobStates,
@@ -65,16 +66,27 @@ const triesForm = openFields<JobAttempts>({ attempt: count, failures: count, los
 /** A hold names the worker that runs a job. `turn` is the id of the request that took the job. */
 const holdForm = maybe(openFields<JobHold>({ lease: text, node: text, turn: text }))
 
+const flowForm = openFields<JobFlow>({
+  after: list(
+    plain((value, path) => {
+      if (!Array.isArray(value)) throw badMessage(path, 'a dependency', value)
+      return [string(value[0], path), boolean(value[1], path)] as const
+    }),
+  ),
+  isHeld: plain(boolean),
+})
+
 /**
  * Hand-written, because a snapshot may hold a million jobs. A job that was never started omits three fields, and `addedIn` comes
- * last unless it is 0.
+ * last unless it is 0. A job with dependencies has all fields, and then its flow.
  */
 const jobForm: Form<JobRecord> = {
-  pack({ queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result }) {
+  pack({ queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result, flow }) {
     const parts: unknown[] = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
-    if (tries.attempt > 0 || tries.errors.length > 0 || hold !== undefined)
+    if (tries.attempt > 0 || tries.errors.length > 0 || hold !== undefined || flow !== undefined)
       parts.push(triesForm.pack(tries), holdForm.pack(hold), asBytes(result))
-    if (addedIn > 0) parts.push(addedIn)
+    if (flow !== undefined) parts.push(addedIn, flowForm.pack(flow))
+    else if (addedIn > 0) parts.push(addedIn)
     return parts
   },
   unpack(parts, path) {
@@ -96,6 +108,7 @@ const jobForm: Form<JobRecord> = {
       tries: isTried ? triesForm.unpack(parts[10], path) : noAttempts,
       hold: holdForm.unpack(parts[11], path),
       result: isTried ? asText(bytes(parts[12], path)) : '',
+      flow: parts.length > 14 ? flowForm.unpack(parts[14], path) : undefined,
     }
   },
 }

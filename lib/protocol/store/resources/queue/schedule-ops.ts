@@ -20,7 +20,8 @@ import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { evictCompletedJobs, hasQueueCapacity, reclaimQueueCapacity } from './capacity.js'
 import { internPolicy, noAttempts } from './job.js'
-import { addedInOf, existingOrNewQueue, newJob } from './ops.js'
+import { addedInOf, existingOrNewQueue } from './new-jobs.js'
+import { newJob } from './ops.js'
 import { hasJobHistory } from './queries.js'
 import { timing } from './rows.js'
 import { bytesOfSchedule } from './schedule-index.js'
@@ -149,7 +150,7 @@ function fire(
   const record = tables.queues.record(queue)
   if (record === undefined || !hasQueueCapacity(tables, namespace, more)) return void full.add(namespace)
   const [seq, state] = [record.nextSeq, entryState(draft, queue, group, atMs)]
-  const fresh = { tries: noAttempts, hold: undefined, result: '' }
+  const fresh = { tries: noAttempts, hold: undefined, result: '', flow: undefined }
   writeJob(draft, {
     queue,
     id,

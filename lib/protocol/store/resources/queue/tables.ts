@@ -11,12 +11,13 @@ import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import type { RowOf } from '../../resource.js'
+import { DependencyIndex, type DependencyIndexView } from './dependency-index.js'
 import { DroppedJobs } from './dropped-jobs.js'
 import { JobIndex, type JobIndexView } from './job-index.js'
 import { bytesOfSchedule, ScheduleIndex, type ScheduleIndexView } from './schedule-index.js'
 
 export type QueueView = Omit<QueueTables, 'tables'>
-/** Without `id`, the queue's own record was written. */
+/** Without `id`, the queue's own record was written, or retention may now drop one of its jobs. */
 export type QueueObserver = (queue: string, id?: string, job?: JobRecord, was?: JobRecord) => void
 
 const noJobs: JobIndexView = new JobIndex('')
@@ -26,6 +27,10 @@ export class QueueTables {
   readonly #records = new SortedTable<QueueRecord>()
   readonly #schedules = new ScheduleIndex()
   readonly #indexes = new Map<string, JobIndex>()
+  readonly #dependencies = new DependencyIndex(
+    (key) => this.job(key),
+    (key) => this.#reindex(key),
+  )
   /** The active jobs of each lease, by turn. */
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
   /** The reserved jobs, by the id of the expired lease. */
@@ -43,11 +48,7 @@ export class QueueTables {
     },
     queueJob: {
       // A key is the queue and the job id, separated by NUL. `like` is a record with that key, which saves parsing it.
-      get: (key: string, like?: JobRecord) => {
-        if (like !== undefined) return this.#indexes.get(like.queue)?.get(like.id)
-        const cut = key.indexOf('\0')
-        return this.#indexes.get(key.slice(0, cut))?.get(key.slice(cut + 1))
-      },
+      get: (key: string, like?: JobRecord) => (like === undefined ? this.job(key) : this.#indexes.get(like.queue)?.get(like.id)),
       put: (key: string, job: JobRecord | undefined) => {
         const cut = job === undefined ? key.indexOf('\0') : 0
         this.#putJob(job?.queue ?? key.slice(0, cut), job?.id ?? key.slice(cut + 1), job)
@@ -66,6 +67,9 @@ export class QueueTables {
 
   get schedules(): ScheduleIndexView {
     return this.#schedules
+  }
+  get dependencies(): DependencyIndexView {
+    return this.#dependencies
   }
   /** Running sums for each namespace. A schedule counts as a job. */
   get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', NamespaceCounts>> {
@@ -86,6 +90,11 @@ export class QueueTables {
   /** Empty for an unknown queue. Call this again after a write, which may replace the index. */
   index(key: string): JobIndexView {
     return this.#indexes.get(key) ?? noJobs
+  }
+  /** @param key `jobKey(queue, id)` */
+  job(key: string): JobRecord | undefined {
+    const cut = key.indexOf('\0')
+    return this.#indexes.get(key.slice(0, cut))?.get(key.slice(cut + 1))
   }
   all(): Iterable<QueueRecord> {
     return this.#records.values()
@@ -140,10 +149,19 @@ export class QueueTables {
     this.#schedules.put(key, schedule)
   }
 
-  #putJob(queue: string, id: string, job: JobRecord | undefined): void {
+  /** A job has got its first dependent, or lost its last. */
+  #reindex(key: string): void {
+    const job = this.job(key)
+    if (job === undefined) return
+    this.#indexJob(job.queue, job.id, job)
+    for (const observer of this.#observers) observer(job.queue)
+  }
+
+  /** Returns the previous record. */
+  #indexJob(queue: string, id: string, job: JobRecord | undefined): JobRecord | undefined {
     const index = this.#indexes.get(queue) ?? new JobIndex(queue)
     const [was, { size, sizeBytes, spent, spentBytes }] = [index.get(id), index]
-    index.put(id, was, job)
+    index.put(id, was, job, this.#dependencies.isNeeded(queue, id))
     if (index.size === 0) this.#indexes.delete(queue)
     else if (size === 0) this.#indexes.set(queue, index)
     const namespace = namespaceOfKey(queue)
@@ -153,6 +171,12 @@ export class QueueTables {
       this.#spent.jobs.add(namespace, index.spent - spent)
       this.#spent.bytes.add(namespace, index.spentBytes - spentBytes)
     }
+    return was
+  }
+
+  #putJob(queue: string, id: string, job: JobRecord | undefined): void {
+    const was = this.#indexJob(queue, id, job)
+    this.#dependencies.update(queue, id, was, job)
     this.#errorCount += (job?.tries.errors.length ?? 0) - (was?.tries.errors.length ?? 0)
     if (was !== undefined) this.#indexHold(was, -1)
     if (job !== undefined) this.#indexHold(job, 1)

@@ -3,6 +3,9 @@
  *
  * Jobs with the same `group` run one at a time, so the command that finishes one also unblocks the next. A job's `hold` names the
  * worker that runs it. It is "revoked" if the job is cancelled or replaced during the attempt.
+ *
+ * A job with pending dependencies is `blocked` and "held". It joins its group only when they let it go, so a job can never wait for
+ * a job that waits behind it.
  */
 
 import {
@@ -13,9 +16,11 @@ import {
   type QueueRecord,
   type QueueTotals,
 } from '../../../../model/apps/queue.js'
+import { supports } from '../../../../model/capabilities.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
-import { withFailure, withJobState, withoutLostTurn } from './job.js'
+import { holdsBack } from './dependency-index.js'
+import { withFailure, withHeld, withJobState, withoutLostTurn } from './job.js'
 import { nextToDrop } from './queries.js'
 
 const errorsRetained = 10
@@ -81,16 +86,63 @@ export function entryState(draft: StoreDraft, queue: string, group: string, dueM
   return dueMs > draft.atMs ? 'delayed' : 'waiting'
 }
 
-export function completeJob(draft: StoreDraft, job: JobRecord, tries: JobAttempts, result = ''): void {
-  writeJob(draft, withJobState(job, 'completed', draft.atMs, withoutLostTurn(tries), undefined, result))
+function mustWait({ tables }: StoreDraft, { flow }: JobRecord): boolean {
+  return flow?.after.some(([key, ignoresFailure]) => holdsBack(tables.queues.job(key), ignoresFailure)) ?? false
+}
+
+/** The record of a job that enters the queue at its end. `job.atMs` is when it is due. */
+export function entering(draft: StoreDraft, job: JobRecord): JobRecord {
+  const isHeld = mustWait(draft, job)
+  const state = isHeld || job.hold !== undefined ? 'blocked' : entryState(draft, job.queue, job.group, job.atMs)
+  return withHeld(withJobState(job, state, job.atMs, job.tries, job.hold), isHeld)
+}
+
+/** Takes a job that has pending dependencies out of the waiting jobs and out of its group. */
+export function holdJob(draft: StoreDraft, job: JobRecord): void {
+  writeJob(draft, withHeld(withJobState(job, 'blocked', job.atMs), true))
   unblockNext(draft, job)
+}
+
+/** Lets a held job go, if no dependency is pending. */
+function releaseIfReady(draft: StoreDraft, job: JobRecord): void {
+  const { queues } = draft.tables
+  if (!job.flow?.isHeld || job.hold !== undefined || queues.dependencies.pendingOf(job) > 0) return
+  const [record, atMs] = [queues.record(job.queue), Math.max(job.atMs, draft.atMs)]
+  const released = withHeld(withJobState(job, entryState(draft, job.queue, job.group, atMs), atMs), false)
+  if (job.group === '' || record === undefined) writeJob(draft, released)
+  else {
+    // A new `seq` puts it at the end of its group.
+    writeJob(draft, { ...released, seq: record.nextSeq })
+    writeQueue(draft, job.queue, { ...record, nextSeq: record.nextSeq + 1 })
+  }
+}
+
+/** Call when a job has finished. */
+function releaseDependents(draft: StoreDraft, { queue, id }: JobRecord): void {
+  const { queues } = draft.tables
+  if (!queues.dependencies.isNeeded(queue, id)) return
+  const ready = queues.dependencies
+    .dependentsOf(jobKey(queue, id))
+    .filter(({ pending }) => pending === 0)
+    .map((each) => queues.index(each.queue).get(each.id) as JobRecord)
+    .toArray()
+  // Jobs of different queues do not affect each other, so their order does not matter.
+  for (const job of ready.sort((a, b) => a.seq - b.seq)) releaseIfReady(draft, job)
+}
+
+export function completeJob(draft: StoreDraft, job: JobRecord, tries: JobAttempts, result = ''): void {
+  const unlinked = job.flow === undefined ? job : { ...job, flow: undefined }
+  writeJob(draft, withJobState(unlinked, 'completed', draft.atMs, withoutLostTurn(tries), undefined, result))
+  unblockNext(draft, job)
+  releaseDependents(draft, job)
 }
 
 /** A running attempt keeps its hold, so it still blocks its group and counts against `concurrencyMax`. */
 export function cancelJob(draft: StoreDraft, job: JobRecord): void {
   const hold = job.hold && { group: job.group, revokedAtMs: draft.atMs, ...job.hold }
-  writeJob(draft, withJobState(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
+  writeJob(draft, withJobState(withHeld(job, false), 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
   unblockNext(draft, job)
+  releaseDependents(draft, job)
 }
 
 /** The attempt of a cancelled or replaced job has ended. Its outcome is dropped. */
@@ -100,6 +152,8 @@ export function endRevoked(draft: StoreDraft, job: JobRecord): void {
   if (job.group === '') unblock(draft, free)
   // A replacement may belong to another group.
   for (const group of [job.group, job.hold?.group ?? '']) unblockNext(draft, { queue: job.queue, group })
+  releaseIfReady(draft, free)
+  if (job.state === 'cancelled') releaseDependents(draft, free)
 }
 
 function unblockNext(draft: StoreDraft, { queue, group }: Pick<JobRecord, 'queue' | 'group'>): void {
@@ -107,8 +161,10 @@ function unblockNext(draft: StoreDraft, { queue, group }: Pick<JobRecord, 'queue
 }
 
 function unblock(draft: StoreDraft, job: JobRecord | undefined): void {
-  if (job?.state === 'blocked' && job.hold === undefined)
-    writeJob(draft, withJobState(job, job.atMs > draft.atMs ? 'delayed' : 'waiting', job.atMs))
+  if (job?.state !== 'blocked' || job.hold !== undefined || job.flow?.isHeld) return
+  // A group's next job goes behind the jobs that wait already, so that groups take turns.
+  const atMs = supports(draft.tables.cluster, 'jobTurns') ? Math.max(job.atMs, draft.atMs) : job.atMs
+  writeJob(draft, withJobState(job, atMs > draft.atMs ? 'delayed' : 'waiting', atMs))
 }
 
 export function withError(
@@ -143,8 +199,9 @@ export function failAttempt(
 
 export function markJobDead(draft: StoreDraft, job: JobRecord, tries: JobAttempts, counts: QueueTotalsDelta): void {
   counts.dead = (counts.dead ?? 0) + 1
-  writeJob(draft, withJobState(job, 'dead', draft.atMs, tries))
+  writeJob(draft, withJobState(withHeld(job, false), 'dead', draft.atMs, tries))
   unblockNext(draft, job)
+  releaseDependents(draft, job)
 }
 
 /**
@@ -159,7 +216,8 @@ function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: num
 
 /** Ends an attempt whose handler has put the job off. That is no failure. */
 export function postponeJob(draft: StoreDraft, job: JobRecord, delayMs: number): void {
-  writeJob(draft, withJobState(job, delayMs > 0 ? 'delayed' : 'waiting', draft.atMs + delayMs))
+  if (mustWait(draft, job)) holdJob(draft, { ...job, atMs: draft.atMs + delayMs })
+  else writeJob(draft, withJobState(job, delayMs > 0 ? 'delayed' : 'waiting', draft.atMs + delayMs))
 }
 
 /** Requeues an active job ahead of the waiting jobs, where it was when it was taken. */

@@ -14,12 +14,16 @@ import {
   endOutcomes,
   isFailure,
   isRevoked,
+  isStep,
+  isSuccess,
   type JobAttempts,
   type JobError,
   type JobHold,
   type JobRecord,
 } from '../../../../model/apps/queue.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { StoreDraft } from '../../draft.js'
+import type { LevelRequirement } from '../../operation.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { evictCompletedJobs, hasQueueCapacity } from './capacity.js'
@@ -28,10 +32,12 @@ import { keyChanges, tryToChangeKeys } from './key-changes.js'
 import { releaseReservedJob } from './lost-jobs.js'
 import { countStartableJobs, nextFor } from './queries.js'
 import { withStarts } from './rate.js'
+import { jobStep, tryToSaveStep } from './steps.js'
 import {
   completeJob,
   endRevoked,
   failAttempt,
+  holdJob,
   postponeJob,
   type QueueTotalsDelta,
   requeueAtFront,
@@ -50,9 +56,10 @@ const end = object({
   stack: optional(string),
   keys: optional(keyChanges),
   delayMs: optional(natural),
+  step: optional(jobStep),
   /** The job keeps only this many of its latest errors. The leader sets it, from the capability `shortJobErrors` on. */
   errorsMax: optional(natural),
-  /** The managers have no memory for `keys`. The leader sets it, from the same capability on. */
+  /** The managers have no memory for `keys` and `step`. The leader sets it, from the same capability on. */
   lacksMemory: optional(boolean),
 })
 type AttemptReport = Read<typeof end>
@@ -83,6 +90,7 @@ export const workOps = {
       if (queues.takenIn(lease, turn).length > 0) return
       takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
+    ({ ends }) => needOfEnds(ends),
   ),
   /**
    * Ends attempts whose worker has lost its lease, although the store may still have that lease. If the handler's key-value
@@ -95,7 +103,7 @@ export const workOps = {
       for (const each of ends) {
         const job = draft.tables.queues.index(key).get(each.id)
         if (job === undefined) continue
-        if (job.hold?.turn === each.turn && each.outcome === 'completed') endAttempt(draft, job, each, namespace, counts)
+        if (job.hold?.turn === each.turn && isSuccess(each)) endAttempt(draft, job, each, namespace, counts)
         else if (job.tries.lostTurn === each.turn) {
           if (job.tries.reservation !== undefined) releaseReservedJob(draft, job)
           endLostAttempt(draft, draft.tables.queues.index(key).get(each.id) ?? job, each, namespace, counts)
@@ -103,7 +111,13 @@ export const workOps = {
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
     },
+    ({ ends }) => needOfEnds(ends),
   ),
+}
+
+function needOfEnds(ends: readonly AttemptReport[]): LevelRequirement | undefined {
+  const what = 'RetryLaterError with after, data, cause or a commit'
+  return ends.some(isStep) ? { what, level: levelFor('jobFlows') } : undefined
 }
 
 function isPostponed(end: AttemptReport): end is AttemptReport & { readonly delayMs: number } {
@@ -123,9 +137,15 @@ function takeJobs(draft: StoreDraft, key: string, take: number, hold: JobHold, l
   const most = Math.min(take, countStartableJobs(queues, key, draft.atMs))
   let taken = 0
   // The response carries the data, so its size is bounded too.
-  for (let bytes = 0; taken < most && bytes < dataBytesMax; taken++) {
+  for (let bytes = 0; taken < most && bytes < dataBytesMax;) {
     const job = nextFor(queues, key, hold.lease)
     if (job === undefined || (job.tries.leaseMsMin ?? 0) > leaseMs) break
+    // A dependency may have been retried or replaced since it let the job go.
+    if (job.flow !== undefined && queues.dependencies.pendingOf(job) > 0) {
+      holdJob(draft, job)
+      continue
+    }
+    taken++
     bytes += job.data.length
     writeJob(draft, withJobState(job, 'active', draft.atMs, withNextAttempt(job.tries), hold))
     // The group's next job is starting, so stop accepting a late success of its lost job, which would commit out of order.
@@ -147,16 +167,15 @@ function endAttempt(
   // A revoked job was cancelled or replaced during the attempt, so its outcome is ignored. `released` and `unstarted` come from a
   // worker that is stopping, and are not failures. `final` is a failure that allows no retry.
   if (isRevoked(job)) endRevoked(draft, job)
-  else if (isPostponed(end)) postponeJob(draft, job, end.delayMs)
+  else if (isSuccess(end)) {
+    const error = tryToSucceed(draft, job, end, namespace, counts)
+    if (error === undefined) return
+    failAttempt(draft, job, triesWithError(draft, job, namespace, 'commit', { ...end, error, stack: '' }), 'retry', counts)
+  } else if (isPostponed(end)) postponeJob(draft, job, end.delayMs)
   else if (outcome === 'released') requeueAtFront(draft, job, job.tries)
   else if (outcome === 'unstarted') requeueAtFront(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
   else if (outcome === 'final') failAttempt(draft, job, triesWithError(draft, job, namespace, 'failed', end), 'final', counts)
   else if (outcome !== 'completed') failAttempt(draft, job, triesWithError(draft, job, namespace, outcome, end), 'retry', counts)
-  else {
-    const error = tryToComplete(draft, job, end, namespace, counts)
-    if (error === undefined) return
-    failAttempt(draft, job, triesWithError(draft, job, namespace, 'commit', { ...end, error, stack: '' }), 'retry', counts)
-  }
 }
 
 /**
@@ -171,15 +190,17 @@ function endLostAttempt(
   counts: QueueTotalsDelta,
 ): void {
   const { outcome } = end
-  if (outcome === 'completed') tryToComplete(draft, job, end, namespace, counts)
+  // A step leaves the job unfinished, so it counts only while the job is still first in its group.
+  const isInLine = job.state === 'waiting' || job.state === 'delayed'
+  if (outcome === 'completed' || (isStep(end) && isInLine)) tryToSucceed(draft, job, end, namespace, counts)
   if (!isFailure(end)) return
   const tries = withoutLostTurn(triesWithError(draft, job, namespace, outcome === 'timeout' ? outcome : 'failed', end))
   if (outcome === 'final' && job.state !== 'dead') failAttempt(draft, job, tries, 'final', counts)
   else writeJob(draft, withJobState(job, job.state, job.atMs, tries))
 }
 
-/** Completes the job together with its key-value changes. If those are rejected, changes nothing and returns the reason. */
-function tryToComplete(
+/** Completes the job or its step, with the key-value changes. If those are rejected, changes nothing and returns the reason. */
+function tryToSucceed(
   draft: StoreDraft,
   job: JobRecord,
   end: AttemptReport,
@@ -187,7 +208,11 @@ function tryToComplete(
   counts: QueueTotalsDelta,
 ): string | undefined {
   const { result, error, keys } = end
-  if (end.lacksMemory) return 'the managers have no memory for the keys (ERR_SKEIN_TOO_LARGE)'
+  if (end.lacksMemory) return `the managers have no memory for the ${end.step ? 'step' : 'keys'} (ERR_SKEIN_TOO_LARGE)`
+  if (isPostponed(end)) {
+    const tries = withoutLostTurn(error === undefined ? job.tries : triesWithError(draft, job, namespace, 'failed', end))
+    return tryToSaveStep(draft, { ...job, tries }, end, namespace)
+  }
   const rejection = keys && tryToChangeKeys(draft, keys, namespace)
   if (rejection !== undefined) return rejection
   counts.completed = (counts.completed ?? 0) + 1

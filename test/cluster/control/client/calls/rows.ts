@@ -280,6 +280,7 @@ const apps: Record<string, Row> = {
     input: ({ name }) => [[{ id: `${name}-many`, data: labels, delayMs: 3_600_000 }], o],
     readBack: jobValue('-many'),
   },
+  'queue.prepare': call(labels, { priority: 1 }),
   'queue.schedule': withOwnName(labels, { cron: '0 0 1 1 *' }),
   'queue.schedules': read(o),
   'queue.status': read(o),

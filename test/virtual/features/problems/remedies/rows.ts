@@ -10,7 +10,7 @@ import { createQueue } from '../../../../../lib/features/queues/index.js'
 import { inlineDriver, type RuntimeDriver, restoreBackup, restoreRun, writeBackup } from '../../../../../lib/index.js'
 import { freshDir } from '../../../../cluster/support.js'
 import { leaderOf, split } from '../../../../cluster/test-nodes.js'
-import { freePorts, newToken, startCluster } from '../../../support.js'
+import { freePorts, newToken, pass, startCluster } from '../../../support.js'
 import { replaceBuiltIn } from './host-rows.js'
 import type { Row, Scene } from './play.js'
 import { create, taskOf, update } from './specs.js'
@@ -262,6 +262,29 @@ const apps: readonly Row[] = [
       await queue.add(1, { attemptsMax: 1 })
     },
     cures: ['queue retry', 'queue purge'],
+  },
+  {
+    topic: 'queue',
+    name: 'a cancelled dependency',
+    remedy: /resume the flow/,
+    async cause({ app, values }) {
+      const queue = createQueue(app, 'mail')
+      values.ID = 'first'
+      await queue.add(2, { after: [queue.prepare(1, { id: 'first' })] })
+      await queue.cancel('first')
+      queue.work(() => undefined)
+    },
+    cures: ['queue retry'],
+  },
+  {
+    topic: 'queue',
+    name: 'a group whose first job hangs',
+    remedy: /shows the groups/,
+    async cause(scene) {
+      await hangingQueue(scene).addMany([1, 2].map((data) => ({ data, group: 'customer' })))
+      await pass(600_000)
+    },
+    cures: ['queue cancel'],
   },
   {
     topic: 'queue',

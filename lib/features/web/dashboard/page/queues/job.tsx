@@ -1,7 +1,7 @@
 /** The dashboard's detail panel for one job of a queue, with its data, result, errors and actions. */
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import type { JobDetails, JobRow } from '../../protocol.js'
-import { queryOf } from '../address.js'
+import type { JobDetails, JobLinks, JobRow } from '../../protocol.js'
+import { hrefOf, queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
 import { useDashboard } from '../dashboard-state.js'
 import { Badge, Bar, DetailList, ErrorNotice, Panel, Time } from '../parts.js'
@@ -49,14 +49,14 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
           <span class="end">{job && <JobButtons queue={queue} job={job} />}</span>
         </div>
         <ErrorNotice text={fault} />
-        {job && <Details {...job} />}
+        {job && <Details queue={queue} job={job} />}
         {answer && !job && <p class="muted">This queue has no job with this id. Finished jobs are removed after a while.</p>}
       </div>
     </Panel>
   )
 }
 
-function Details(job: JobDetails) {
+function Details({ queue, job }: { queue: string; job: JobDetails }) {
   const { state, atMs, addedAtMs, attempts, attemptsMax, priority, group, node, data, result, errors, progress, logs } = job
   const details = {
     Added: <Time atMs={addedAtMs} />,
@@ -64,6 +64,8 @@ function Details(job: JobDetails) {
     Attempts: `${attempts} (attemptsMax is ${attemptsMax})`,
     Priority: priority,
     Group: group,
+    'Waits for': job.dependencies && <Links from={queue} links={job.dependencies} />,
+    'Needed by': job.dependents && <Links from={queue} links={job.dependents} />,
     Worker: node,
     Progress: progress && <Progress {...progress} />,
     Logs: logs.length > 0 && <Block text={logs.join('\n')} />,
@@ -82,6 +84,22 @@ function Details(job: JobDetails) {
           {stack && <Block text={stack} />}
         </details>
       ))}
+    </>
+  )
+}
+
+/** @param from The id of a queue in the same namespace. */
+function Links({ from, links: { total, items } }: { from: string; links: JobLinks }) {
+  const namespace = from.slice(0, from.indexOf('/'))
+  return (
+    <>
+      {items.map(({ queue, id, state }) => (
+        <div key={`${queue}\n${id}`}>
+          <Badge tone={jobStateStyles[state].tone}>{state}</Badge>{' '}
+          <a href={hrefOf('queues', `${namespace}/${queue}`, { state, job: id })}>{id}</a> <small>in {queue}</small>
+        </div>
+      ))}
+      {total > items.length && <small>and {total - items.length} more</small>}
     </>
   )
 }

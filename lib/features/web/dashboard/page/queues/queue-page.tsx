@@ -27,7 +27,7 @@ const graphs = [
 
 export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) {
   const { mayReadJobs } = useDashboard().identity
-  const { id, name, counts, workers, oldestWaitingMs } = queue
+  const { id, name, counts, workers, oldestWaitingMs, oldestBlockedMs } = queue
   const fields = new URLSearchParams(query)
   // Chosen once, so that the list does not switch while somebody reads it.
   const [firstState] = useState((['dead', ...displayedJobStates] as const).find((each) => counts[each] > 0) ?? 'waiting')
@@ -44,6 +44,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
           facts={{
             Workers: workers?.toString() ?? 'unknown',
             Backlog: backlog || 'none',
+            Groups: oldestBlockedMs > 0 && `the oldest job has been blocked for ${formatTimeSpan(oldestBlockedMs)}`,
             Schedules: queue.schedules > 0 && formatNumber(queue.schedules),
           }}
         />

@@ -10,7 +10,8 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
   Active: ({ counts }) => formatNumber(counts.active),
   Dead: ({ counts }) => formatNumber(counts.dead),
   Throughput: ({ throughput }) => throughput && formatRate(throughput.completed),
-  'Longest wait': ({ counts, oldestWaitingMs }) => counts.waiting > 0 && formatTimeSpan(oldestWaitingMs),
+  'Longest wait': ({ counts, oldestWaitingMs, oldestBlockedMs }) =>
+    (counts.waiting > 0 || oldestBlockedMs > 0) && formatTimeSpan(Math.max(oldestWaitingMs, oldestBlockedMs)),
   Workers: ({ workers }) => workers?.toString(),
 }
 

@@ -1,0 +1,42 @@
+import type { Op } from '../../../../lib/protocol/store/command.js'
+import {
+  applyCommand,
+  decodeCommand,
+  encodeCommand,
+  snapshotChunks,
+  Tables,
+  tablesFromChunks,
+} from '../../../../lib/protocol/store/index.js'
+import { found, newestLevel } from '../../protocol/store/harness.js'
+
+export const bytesOf = (tables: Tables) => Buffer.concat([...snapshotChunks(tables)])
+
+/** One manager's tables. `run` applies operations as one atomic command. */
+export class Replica {
+  tables = new Tables()
+  nowMs = 1_000
+
+  constructor() {
+    this.run(found, newestLevel)
+  }
+
+  run(...ops: Op[]) {
+    const index = this.tables.version + 1
+    const command = decodeCommand(encodeCommand({ requestId: `r${index}`, atMs: this.nowMs, by: 'leader', ops }))
+    return applyCommand(this.tables, command, index)
+  }
+
+  lease(): string {
+    this.run({ op: 'lease.open', wallMs: 0, nonce: 'n', node: 'w', epoch: 0, address: '', ttlMs: 1 })
+    return `n.${this.tables.version}`
+  }
+
+  async restart(): Promise<void> {
+    const bytes = bytesOf(this.tables)
+    this.tables = await tablesFromChunks(
+      (async function* () {
+        yield bytes
+      })(),
+    )
+  }
+}
