@@ -97,6 +97,8 @@ export const capabilities = {
   movingVotes: 11,
   /** Reports of work that outlasts its abort, and `duties.release`. */
   overrunClaims: 11,
+  /** Locks with several holders. */
+  lockSlots: 11,
   /** Dead jobs stay unless their queue has `keepDead`. */
   lastingDeadJobs: 11,
   /** A node's proxy passes connections to a task that declares only the variable `PORT`. */

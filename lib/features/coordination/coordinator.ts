@@ -370,9 +370,10 @@ export class Coordinator {
 
   async #list(call: string, filter: { readonly only?: 'lock' }, o: Call | undefined): Promise<List<Duty>> {
     const list = await this.#deps.caller.call('duties.list', filter, headOf(call, o))
-    const items = list.items.map(({ holder, runs, ...duty }) => ({
+    const items = list.items.map(({ holder, holders, runs, ...duty }) => ({
       ...duty,
       ...(holder && { holder: { ...holder, fence: BigInt(holder.fence) } }),
+      ...(holders && { holders: holders.map((each) => ({ ...each, fence: BigInt(each.fence) })) }),
       runs: runs.map((run) => ({ ...run, fence: BigInt(run.fence) })),
     }))
     return { ...list, items }

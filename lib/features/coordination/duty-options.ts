@@ -4,8 +4,8 @@ import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { leadingMarkMessage, losesLeadingMark } from '../../base/wire/leading-mark.js'
 import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../../model/apps/cron.js'
-import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../../model/apps/lease.js'
-import type { CronOptions, LeaseOptions } from '../../protocol/contract/apps/leases.js'
+import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, lockSlotsMax, type Timetable } from '../../model/apps/lease.js'
+import type { CronOptions, LeaseOptions, LockOptions } from '../../protocol/contract/apps/leases.js'
 import { claimNameMessage, isClaimName } from '../../protocol/contract/apps/leases.js'
 import type { LeaseTerms } from './lease-pool.js'
 
@@ -31,6 +31,13 @@ export function termsOf(label: string, o: LeaseOptions | undefined, byDefault = 
   if (typeof ms === 'number' && ms >= leaseMsMin && ms <= leaseMsMax) return { ttlMs: Math.ceil(ms), mayExtend: false }
   const least = `at least the cluster's election timeout (1000 by default, never below ${leaseMsMin})`
   throw unexpectedOptionError(label, 'leaseMs', `expected milliseconds, ${least} and at most ${leaseMsMax}`, ms)
+}
+
+/** The claim of an ordinary lock has no `slots`, so it needs no feature level. */
+export function slotsOf(label: string, o: LockOptions | undefined): { readonly slots?: number } {
+  const { slots = 1 } = o ?? {}
+  if (Number.isInteger(slots) && slots >= 1 && slots <= lockSlotsMax) return slots === 1 ? {} : { slots }
+  throw unexpectedOptionError(label, 'slots', `expected a whole number from 1 to ${lockSlotsMax}`, slots)
 }
 
 export function timetableOf(label: string, expression: string, o: CronOptions | undefined, nowMs: number): Timetable {

@@ -7,10 +7,10 @@ import { abortable, whenAborted } from '../../base/async/abort.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import type { Lock, LockOptions } from '../../protocol/contract/apps/leases.js'
+import type { ClaimGrant, Lock, LockOptions } from '../../protocol/contract/apps/leases.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import { callClockOf, type HolderDeps } from './deps.js'
-import { labelOf, termsOf, unexpectedOptionError } from './duty-options.js'
+import { labelOf, slotsOf, termsOf, unexpectedOptionError } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'
 import type { OwnLocks } from './own-locks.js'
@@ -30,8 +30,9 @@ export async function acquireLock(
   o: LockOptions | undefined,
 ): Promise<Lock> {
   const label = labelOf('lock', name)
-  const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs'])
+  const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs', 'slots'])
   const terms = termsOf(label, o)
+  const wanted = { name, kind: 'lock', ...slotsOf(label, o) } as const
   const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
   if (typeof waitMs !== 'number' || !(waitMs >= 0))
     throw unexpectedOptionError(label, 'waitMs', 'expected milliseconds from 0', waitMs)
@@ -70,7 +71,7 @@ export async function acquireLock(
       const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
       if (isPatient) cancelTimer?.()
       // With `ifFree`, the leader rejects the claim if the lock is held, instead of queueing it.
-      const pending = claim.request({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
+      const pending = claim.request({ ...wanted, ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
       await abortable(pending, givenUp.signal, label)
       setDeadline(
         Math.ceil(endMs - clock.now()),
@@ -81,7 +82,7 @@ export async function acquireLock(
       const grant = await abortable(claim.grant, givenUp.signal, label)
       givenUp.signal.throwIfAborted()
       if (grant === undefined || claim.signal.aborted) continue
-      return lockOf(name, grant.fence, claim, own.holds(name, claim))
+      return lockOf(name, grant, claim, own.holds(name, claim))
     }
   } catch (error) {
     void claim?.release(error)
@@ -103,9 +104,9 @@ export async function unlessHeld(acquired: Promise<Lock>): Promise<Lock | undefi
   }
 }
 
-function lockOf(name: string, fence: number, claim: OwnClaim, signal: AbortSignal): Lock {
+function lockOf(name: string, { fence, slot = 0 }: ClaimGrant, claim: OwnClaim, signal: AbortSignal): Lock {
   const release = () => claim.release(new SkeinError('ERR_SKEIN_ABORTED', `lock ${name} was released`, { what: `lock ${name}` }))
-  return { name, fence: BigInt(fence), signal, release, [Symbol.asyncDispose]: release }
+  return { name, slot, fence: BigInt(fence), signal, release, [Symbol.asyncDispose]: release }
 }
 
 function toLockError(label: string, waitMs: number, responseTimeoutMs: number, error: unknown): unknown {
@@ -125,6 +126,7 @@ function toLockError(label: string, waitMs: number, responseTimeoutMs: number, e
 function namesLock(error: unknown, label: string): boolean {
   if (isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.detail.subject === label
   if (isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) return error.detail.what === 'claims'
+  if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return error.message.startsWith(`${label}: `)
   return isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')
 }
 

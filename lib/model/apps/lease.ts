@@ -73,6 +73,8 @@ export interface ClaimRequest {
   readonly name: string
   readonly kind: ClaimKind
   readonly timetable?: Timetable
+  /** For a lock: how many claims may hold it at a time. Absent for 1. All claims on a name have the same number. */
+  readonly slots?: number
 }
 
 /** One place in the queue for a name. */
@@ -84,6 +86,8 @@ export interface LeaseClaim extends ClaimRequest, InNamespace {
   readonly sinceMs: number
   /** Set once the claim is granted. */
   readonly fence?: number
+  /** Which of the `slots` a granted claim holds, from 0. */
+  readonly slot?: number
   /** When the holder reported that its work still runs although its signal has aborted. */
   readonly overrunMs?: number
 }
@@ -175,6 +179,8 @@ export function ticketKey({ namespace, ticket }: InNamespace & { readonly ticket
 /** A shorter lease would end during an ordinary garbage collection or election. */
 export const leaseMsMin = 500
 export const leaseMsMax = dayMs
+/** Each grant visits the lock's holders. */
+export const lockSlotsMax = 1_000
 export const claimNameBytesMax = 256
 export const runErrorCharsMax = 200
 

@@ -30,6 +30,7 @@ export function presentDuties(view: StoreView, namespace: string, only: 'lock' |
       ...inNamespace(namespace),
       kind,
       ...(holder?.fence !== undefined && { holder: { ...claimant(view, holder), fence: holder.fence } }),
+      ...(holder?.slots !== undefined && { slots: holder.slots, holders: queue.flatMap((claim) => slotHolder(view, claim)) }),
       waiting: queue.filter(({ fence }) => fence === undefined).map((claim) => claimant(view, claim)),
       runs: record === undefined ? [] : history(view, record),
       ...(record?.timetable && { schedule: record.timetable }),
@@ -39,6 +40,11 @@ export function presentDuties(view: StoreView, namespace: string, only: 'lock' |
 
 function claimant(view: StoreView, { node, sinceMs }: LeaseClaim): Claimant {
   return { node, nodeName: view.node(node)?.name ?? node, since: new Date(sinceMs) }
+}
+
+function slotHolder(view: StoreView, claim: LeaseClaim): NonNullable<Duty<number>['holders']> {
+  const { fence, slot } = claim
+  return fence === undefined || slot === undefined ? [] : [{ ...claimant(view, claim), fence, slot }]
 }
 
 function history(view: StoreView, { runs, skips = [] }: DutyRecord): readonly DutyRun<number>[] {

@@ -21,13 +21,19 @@ export function addDutyCommands(program: Command, withSession: WithSession): voi
   add('release <name>', 'free a name from work that ignores its abort signal').action(withSession(release))
 }
 
+function holderText({ holder, holders, slots }: Duty): string {
+  if (holders === undefined) return holder?.nodeName ?? '-'
+  const names = [...new Set(holders.map(({ nodeName }) => nodeName))]
+  return `${names.slice(0, 3).join(', ')}${names.length > 3 ? ', …' : ''} (${holders.length} of ${slots} slots)`
+}
+
 async function list(session: CliSession): Promise<ExitCode> {
   const duties = await (await session.cluster()).duties.list(session.call)
   const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<Duty>[] = [
     { head: 'NAME', text: ({ name }) => name },
     { head: 'KIND', text: ({ kind }) => kind },
-    { head: 'NODE', text: ({ holder }) => holder?.nodeName ?? '-' },
+    { head: 'NODE', text: holderText },
     { head: 'SINCE', text: ({ holder }) => (holder === undefined ? '-' : `${age(holder.since, nowMs)} ago`) },
     // Each run of a cron job has its own fencing token.
     {

@@ -15,6 +15,7 @@ import {
   leaderDuty,
   leaseMsMax,
   leaseMsMin,
+  lockSlotsMax,
   runErrorCharsMax,
 } from '../../../model/apps/lease.js'
 import { levelFor } from '../../../model/capabilities.js'
@@ -51,10 +52,15 @@ export interface LeaseOptions {
   readonly leaseMs?: number | undefined
 }
 
-/** How long to wait for a lock that is held, and the lease under which to hold it. */
+/** How many may hold a lock, how long to wait for it, and the lease under which to hold it. */
 export interface LockOptions extends Call, LeaseOptions {
   /** Milliseconds to wait for other holders. 0 tries once. Default: no limit. */
   readonly waitMs?: number | undefined
+  /**
+   * How many callers may hold the lock at a time, up to 1,000, which makes it a semaphore. All callers must pass the same number.
+   * Default 1.
+   */
+  readonly slots?: number | undefined
 }
 
 /** A schedule's time zone, its handling of missed times, and the time limit of a run. */
@@ -67,11 +73,13 @@ export interface CronOptions extends LeaseOptions {
   readonly timeoutMs?: number | undefined
 }
 
-/** An exclusive hold on a name. Its signal aborts when the hold is lost. */
+/** A hold on a name, which is exclusive unless the lock has several `slots`. Its signal aborts when the hold is lost. */
 export interface Lock extends AsyncDisposable {
   /** The lock's name. */
   readonly name: string
-  /** A fencing token that increases with each holder. Store it with your data, and reject writes with a smaller one. */
+  /** Which of the lock's `slots` this is, from 0. No two holders have the same slot at a time. */
+  readonly slot: number
+  /** A fencing token that increases with each holder of a slot. Store it with your data, and reject writes with a smaller one. */
   readonly fence: bigint
   /** Aborts when the lock is lost or released, before another process can get it. `stop()` aborts it too, and waits for the release. */
   readonly signal: AbortSignal
@@ -159,6 +167,10 @@ export interface Duty<Fence = bigint> {
   readonly kind: 'lock' | 'singleton' | 'schedule' | 'leader'
   /** The process that holds the lock or runs the work, with its fencing token. Absent if there is none. */
   readonly holder?: Claimant & { readonly fence: Fence }
+  /** Only for a lock with several slots: their number. */
+  readonly slots?: number
+  /** Only for a lock with several slots: all its holders, in the order in which they asked. `holder` is the first. */
+  readonly holders?: readonly (Claimant & { readonly fence: Fence; readonly slot: number })[]
   /** The processes that wait to take over, in the order in which they asked. */
   readonly waiting: readonly Claimant[]
   /** The last 20 runs, newest first. Empty for a lock. A list of all namespaces has only the last run. */
@@ -172,8 +184,8 @@ export interface Locks {
   /**
    * Waits for the lock. Waiters get it in the order in which they asked. `signal` cancels only the wait. Locks are not reentrant.
    * @throws ERR_SKEIN_TIMEOUT (`detail.reason` is `held` or `no-answer`), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a
-   *   singleton or cron job has the name), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA,
-   *   ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
+   *   singleton or cron job has the name), ERR_SKEIN_INVALID_OPTION (also if its holders have another number of
+   *   `slots`), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
    * @example
    * const lock = await cluster.locks.acquire('invoice:42', { waitMs: 5_000 })
    * try {
@@ -233,7 +245,7 @@ export interface Duties {
 
 /** The locks, singletons and schedules of a cluster. */
 export interface Coordination {
-  /** Locks that one process of the cluster holds at a time. */
+  /** Locks that one caller in the cluster holds at a time, and semaphores. */
   readonly locks: Locks
   /** Lists which process does which work. */
   readonly duties: Duties
@@ -265,6 +277,8 @@ export interface Coordination {
 export interface ClaimGrant {
   readonly ticket: string
   readonly fence: number
+  /** For a lock with several slots. */
+  readonly slot?: number
   /** The leader asks the holder to hand the duty to a peer that has fewer. */
   readonly shouldYield: boolean
   /** For a schedule: when a holder first registered it with these settings. Earlier times do not count as missed. */
@@ -385,10 +399,12 @@ export const leaseMethods = {
         name: claimName,
         kind: v.picklist(claimKinds),
         ifFree: v.boolean(),
+        slots: v.optional(integer(2, lockSlotsMax)),
         timetable: v.optional(v.strictObject({ expression: short, timezone: short, missed: v.picklist(['skip', 'run-once']) })),
       }),
       v.check(({ kind, name }) => (kind === 'leader') === (name === leaderDuty), `only leader work is named ${leaderDuty}`),
       v.check(({ kind, timetable }) => (kind === 'schedule') === (timetable !== undefined), 'only a schedule has a timetable'),
+      v.check(({ kind, slots }) => kind === 'lock' || slots === undefined, 'only a lock has slots'),
     ),
     result: returns<ClaimGrant | null>(),
     target: ['ticket'],

@@ -97,9 +97,10 @@ export const leaseOps = {
         kind,
         ifFree: boolean,
         timetable: optional(timetable),
+        slots: optional(natural),
       },
     },
-    (draft, { ticket, lease, name, kind, timetable, ifFree, wallMs, namespace }) => {
+    (draft, { ticket, lease, name, kind, timetable, slots, ifFree, wallMs, namespace }) => {
       const { leases } = draft.tables
       const { node } = leaseOf(draft, lease, namespace)
       if (leases.claim(keyIn(namespace, ticket)) !== undefined) return
@@ -108,8 +109,13 @@ export const leaseOps = {
         const message = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: holder.kind, name })
       }
-      if (holder !== undefined && ifFree) {
-        const message = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
+      if (holder !== undefined && holder.slots !== slots) {
+        const message = `${kind} ${name}: this call has slots: ${slots ?? 1}, but its holders have slots: ${holder.slots ?? 1}; pass the same number everywhere, or use another name`
+        throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'slots', got: slots ?? 1 })
+      }
+      if (holder !== undefined && ifFree && frontOf(leases.queue(keyIn(namespace, name)), slots).length === (slots ?? 1)) {
+        const others = slots === undefined ? '' : ` and ${slots - 1} more`
+        const message = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}${others}; raise waitMs to wait for it`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'held', reason: 'held' })
       }
       rejectWhenFull(draft, namespace, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
@@ -123,12 +129,14 @@ export const leaseOps = {
         sinceMs: wallMs,
         ...inNamespace(namespace),
         ...(timetable && { timetable }),
+        ...(slots !== undefined && { slots }),
       }
       // A duty, unlike a lock, needs a record for the history of its runs.
       if (kind !== 'lock') reserveDuty(draft, claim)
       draft.write({ kind: 'claim', key: ticketKey(claim), record: claim })
       grantNext(draft, nameKey(claim), wallMs)
     },
+    ({ name, slots }) => (slots === undefined ? undefined : { what: `slots of lock ${name}`, level: levelFor('lockSlots') }),
   ),
   /** Dropping a missing claim succeeds. */
   'claim.drop': operationInNamespace({ fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
@@ -218,16 +226,29 @@ function grantNext(draft: StoreDraft, queue: string, wallMs: number): void {
   }
 }
 
-/** The claims to grant now. A lock goes to its first waiter, and a singleton or schedule to the least loaded claimant. */
+/** The claims to grant now. A lock goes to its first waiters, and a singleton or schedule to the least loaded claimant. */
 function nextHolders({ tables: { leases } }: StoreDraft, queue: string): readonly LeaseClaim[] {
   const [first] = leases.queue(queue)
   if (first === undefined) return []
   // One process may call `onLeader` several times, and all of that work runs together.
   if (first.kind === 'leader')
     return [...leases.queue(queue)].filter(({ node, fence }) => node === first.node && fence === undefined)
+  if (first.slots !== undefined) return fillSlots(frontOf(leases.queue(queue), first.slots))
   if (first.fence !== undefined) return []
   if (first.kind === 'lock') return [first]
   return [[...leases.queue(queue)].reduce((best, claim) => (leases.load(claim) < leases.load(best) ? claim : best))]
+}
+
+/** The claims of a lock's queue that hold a slot, or are due to get one. */
+function frontOf(queue: Iterable<LeaseClaim>, slots = 1): readonly LeaseClaim[] {
+  return Iterator.from(queue).take(slots).toArray()
+}
+
+/** Gives the lowest free slots to those of the claims that still wait. */
+function fillSlots(front: readonly LeaseClaim[]): readonly LeaseClaim[] {
+  const taken = new Set(front.map(({ slot }) => slot))
+  const free = [...front.keys()].filter((slot) => !taken.has(slot))
+  return front.filter(({ fence }) => fence === undefined).map((claim, at) => ({ ...claim, slot: free[at] as number }))
 }
 
 function rejectWhenFull(
