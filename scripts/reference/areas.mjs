@@ -19,7 +19,7 @@ export const areas = [
   [
     'operation',
     'Nodes, certificates and backups',
-    'Nodes serveDashboard Status Authority Tokens Level Diagnosis BugReport ProblemList Webhooks BackupOptions writeBackup restoreBackup Backups listBackups verifyBackup restoreRun Rebuilds',
+    'Nodes serveDashboard dashboardHandler queueMetrics Status Authority Tokens Level Diagnosis BugReport ProblemList Webhooks BackupOptions writeBackup restoreBackup Backups listBackups verifyBackup restoreRun Rebuilds',
   ],
   ['teams', 'Namespaces, access keys and the audit trail', 'Namespaces AuditEntry'],
   [
@@ -45,6 +45,7 @@ export const titles = {
   'skein/express-session': 'A store for express-session',
   'skein/fastify-session': 'A store for @fastify/session',
   'skein/express-rate-limit': 'A store for express-rate-limit',
+  'skein/fastify-rate-limit': 'A store for @fastify/rate-limit',
   'skein/servers': 'Installing skein on servers through ssh',
   'skein/sim': 'Simulations and the checker of histories',
   'skein/testing': 'Test suites for your own implementations',

@@ -78,6 +78,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-session': 200,
   './fastify-session': 110,
   './express-rate-limit': 110,
+  './fastify-rate-limit': 110,
   './servers': 1_850,
   './sim': 190,
   './testing': 1_180,

@@ -53,10 +53,7 @@ export async function serveHttp(
     response.on('close', () => connections.count(request.socket, -1))
     response.setHeader('cache-control', 'no-store').setHeader('x-content-type-options', 'nosniff')
     const [path = ''] = (request.url ?? '').split('?')
-    handle(request, response, path).catch((error: unknown) => {
-      if (response.headersSent) response.destroy()
-      else sendJson(response, statusOf(error), { error: messageOf(error) })
-    })
+    handle(request, response, path).catch((error: unknown) => sendError(response, error))
   })
   if (upgrade)
     server.on('upgrade', (request, socket, head) => {
@@ -140,6 +137,11 @@ export function queryOf({ url = '' }: IncomingMessage): URLSearchParams {
 
 export function sendJson(response: ServerResponse, status: number, body: object): void {
   response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
+}
+
+export function sendError(response: ServerResponse, error: unknown): void {
+  if (response.headersSent) response.destroy()
+  else sendJson(response, statusOf(error), { error: messageOf(error) })
 }
 
 function listenFailure(option: string, address: string, cause: unknown): SkeinError {

@@ -1,5 +1,5 @@
 /**
- * The counters behind the express-rate-limit store. Each HTTP client has a key in the cluster's key-value store, which expires
+ * The counters behind the rate limit stores. Each HTTP client has a key in the cluster's key-value store, which expires
  * with the window. The stored count stops at the limit, so that rejected requests cost no writes.
  */
 

@@ -283,7 +283,12 @@ export class LeaseController implements Controller {
 export function grantOf(leases: LeaseView, key: string): ClaimGrant | null {
   const claim = leases.claim(key)
   if (claim?.fence === undefined) return null
-  const grant = { ticket: claim.ticket, fence: claim.fence, shouldYield: false, ...(claim.slot !== undefined && { slot: claim.slot }) }
+  const grant = {
+    ticket: claim.ticket,
+    fence: claim.fence,
+    shouldYield: false,
+    ...(claim.slot !== undefined && { slot: claim.slot }),
+  }
   const duty = claim.kind === 'schedule' ? leases.duty(nameKey(claim)) : undefined
   if (duty === undefined) return grant
   // A cron job's holder also learns which interrupted run to repeat, and up to which time all runs were started or skipped.

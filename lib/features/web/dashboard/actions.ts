@@ -31,13 +31,21 @@ const methods = {
   start: 'start',
 } as const
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export async function readAction(request: IncomingMessage): Promise<DashboardAction> {
+/**
+ * @param consumed The body, if the app's framework has already read it: as text, as bytes or parsed.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export async function readAction(request: IncomingMessage, consumed?: unknown): Promise<DashboardAction> {
   const fits = Number(request.headers['content-length']) <= bodyBytesMax
-  const body = fits ? await json(request).catch(() => undefined) : undefined
+  const body = fits ? await jsonOf(request, consumed).catch(() => undefined) : undefined
   if (v.is(schema, body)) return body
   const message = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known "verb", a target, and the version of its plan if it has one`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'action' })
+}
+
+async function jsonOf(request: IncomingMessage, consumed: unknown): Promise<unknown> {
+  if (consumed === undefined) return await json(request)
+  return typeof consumed === 'string' || Buffer.isBuffer(consumed) ? JSON.parse(consumed.toString()) : consumed
 }
 
 /** @param cluster May read all namespaces at once. A change must name one. */

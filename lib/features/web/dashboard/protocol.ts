@@ -6,6 +6,9 @@
 export type SessionAccess = 'read' | 'operate'
 export type StatusTone = 'ok' | 'busy' | 'warn' | 'bad' | 'off'
 
+/** The page sends this header with every request to the API. A form or a link on another site cannot. */
+export const pageHeader = 'x-skein-dashboard'
+
 /** The identity of a session, and the actions that its page offers. */
 export interface SessionIdentity {
   readonly name: string

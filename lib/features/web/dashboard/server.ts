@@ -2,20 +2,17 @@
  * Serves the dashboard. The page holds no data and is public; everything else needs a token in the Authorization header.
  * A cookie would not do: browsers send cookies to every port of a host, and tasks listen on this host too.
  */
-import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { isOneOf, messageOf } from '../../../base/errors.js'
+import { isOneOf } from '../../../base/errors.js'
 import type { DashboardOptions } from '../../../model/dashboard-options.js'
 import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
-import { type HttpServer, queryOf, sendJson, serveHttp } from '../http-server.js'
-import { readPage, readScript } from '../read-page.js'
-import { executeAction, readAction } from './actions.js'
+import { type HttpServer, sendJson, serveHttp } from '../http-server.js'
+import { readPage } from '../read-page.js'
 import { confinedTo } from './confine.js'
-import { logRows } from './log-rows.js'
-import { heartbeatMs, type SessionAccess, type SessionResponse } from './protocol.js'
-import { readerOf } from './reads.js'
-import { type DashboardSession, DashboardSessions, forbidden, type SessionsDeps } from './sessions.js'
+import type { SessionAccess, SessionResponse } from './protocol.js'
+import { sendFile, serveSession } from './responses.js'
+import { DashboardSessions, forbidden, type SessionsDeps } from './sessions.js'
 import { type IsTrusted, isOwnOrigin, isPrivate } from './transport.js'
 
 interface DashboardDeps extends SessionsDeps, DashboardOptions {
@@ -34,22 +31,13 @@ const wrongKeyCodes = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', '
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
 export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServer> {
-  const { html, policy } = await readPage('dashboard')
+  const page = await readPage('dashboard')
   const { namespace, cluster } = deps
   const sessions = new DashboardSessions(namespace === undefined ? deps : { ...deps, cluster: confinedTo(namespace, cluster) })
   const isTrusted = addressMatcher(deps.trustedProxies ?? [])
   const api = new Api(deps, sessions, isTrusted)
-  const headers = {
-    'content-type': 'text/html; charset=utf-8',
-    'content-security-policy': policy,
-    'referrer-policy': 'no-referrer',
-  }
   const handle = async (request: IncomingMessage, response: ServerResponse, path: string): Promise<void> => {
-    const script = /^\/(graphs|terminal)\.js$/.exec(path)?.[1]
-    if (path === '/') response.writeHead(200, headers).end(html)
-    else if (script)
-      response.setHeader('content-type', 'text/javascript; charset=utf-8').end(await readScript('dashboard', script))
-    else await api.handle(request, response, path)
+    if (!(await sendFile(page, response, path))) await api.handle(request, response, path)
   }
   const server = await serveHttp('dashboard', deps.listen ?? '127.0.0.1:0', handle, {
     tls: deps.tls,
@@ -98,25 +86,7 @@ class Api {
       return sendJson(response, 200, { acceptsKeys, identity } satisfies SessionResponse)
     }
     if (session === undefined) return sendJson(response, 401, { error: 'This session has ended.' })
-    const { viewer } = session
-    const { cluster } = viewer
-    const stop = new AbortController()
-    const { signal } = stop
-    response.once('close', () => stop.abort())
-    const [, name = '', ref = ''] = /^GET \/api\/(\w+)\/(.+)$/.exec(route) ?? []
-    const query = queryOf(request)
-    if (route === 'GET /api/state') return await this.#stream(session, response, stop, viewer.patches(signal))
-    if (name === 'logs') return await this.#stream(session, response, stop, logRows(cluster, ref, query, signal))
-    // A session from a sign-in link uses the server's own credentials, so the cluster cannot enforce that it is read-only.
-    if (['jobs', 'job', 'schedules'].includes(name) && session.signedIn === undefined && session.access === 'read')
-      throw forbidden('A read-only link shows no jobs. Sign in with an access key.')
-    const read = readerOf(name)
-    if (read) return sendJson(response, 200, await read({ cluster, ref, query, signal, httpPorts: this.#deps.httpPorts }))
-    if (route === 'DELETE /api/session') this.#sessions.end(session)
-    else if (route !== 'POST /api/action') return sendJson(response, 404, { error: 'There is no such path.' })
-    else if (session.access !== 'operate') throw forbidden('This session is read-only.')
-    else await executeAction(cluster, await readAction(request))
-    sendJson(response, 200, {})
+    await serveSession({ ...this.#deps, sessions: this.#sessions }, session, request, response, path)
   }
 
   async #signIn(secret: string, acceptsKeys: boolean, response: ServerResponse): Promise<void> {
@@ -134,28 +104,5 @@ class Api {
         })
       else sendJson(response, 503, { error: 'No manager could check the key. Try again.' })
     }
-  }
-
-  /** An error of `items` becomes the stream's last line. */
-  #stream(
-    session: DashboardSession,
-    response: ServerResponse,
-    stop: AbortController,
-    items: AsyncIterable<object>,
-  ): Promise<void> {
-    const { signal } = stop
-    return this.#sessions.whileOpen(session, stop, async () => {
-      response.writeHead(200, { 'content-type': 'application/x-ndjson', 'x-accel-buffering': 'no' }).flushHeaders()
-      const cancel = this.#deps.clock.every(heartbeatMs, () => response.writableNeedDrain || response.write('\n'))
-      try {
-        for await (const item of items)
-          if (!response.write(`${JSON.stringify(item)}\n`)) await once(response, 'drain', { signal })
-      } catch (error) {
-        if (!signal.aborted) response.write(`${JSON.stringify({ error: messageOf(error) })}\n`)
-      } finally {
-        cancel()
-        response.end()
-      }
-    })
   }
 }

@@ -26,6 +26,7 @@ export interface SessionsDeps {
 }
 
 export interface DashboardSession {
+  /** Empty for a visitor whom an app's own login has admitted. */
   readonly token: string
   readonly access: SessionAccess
   /** The cluster client and the live data feed that the session uses. */
@@ -78,6 +79,11 @@ export class DashboardSessions {
     if (signedIn === undefined) return undefined
     const isReader = this.#deps.isReadOnly || signedIn.key.role === 'viewer'
     return { token, access: isReader ? 'read' : 'operate', viewer: signedIn.viewer, signedIn }
+  }
+
+  /** The session of a visitor whom an app's own login has admitted. Ending it closes the streams of all such visitors. */
+  ofApp(access: SessionAccess): DashboardSession {
+    return { token: '', access, viewer: this.#linkViewer }
   }
 
   /** The result only decides which buttons are shown. The cluster authorises each change. */

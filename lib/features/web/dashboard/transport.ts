@@ -1,9 +1,10 @@
 /**
  * Security checks on the dashboard's HTTP requests: whether the connection is confidential enough for access keys and terminals,
- * and whether a WebSocket is same-origin.
+ * and whether a request or a WebSocket is same-origin.
  */
 import type { IncomingHttpHeaders } from 'node:http'
 import { addressMatcher } from '../../../model/traffic/address-ranges.js'
+import { pageHeader } from './protocol.js'
 
 export interface IncomingRequest {
   readonly headers: IncomingHttpHeaders
@@ -36,4 +37,15 @@ export function isOwnOrigin({ headers, socket }: IncomingRequest, isTrusted: IsT
   const own = `${protocol}//${forwarded?.toString().split(',').at(-1)?.trim() ?? headers.host}`
   const isScheme = protocol === 'https:' || (protocol === 'http:' && socket.encrypted !== true)
   return isScheme && URL.canParse(own) && new URL(own).origin === origin
+}
+
+/**
+ * True if a script of this origin sent the request. An app's cookies also come with the requests of other sites, and its CORS
+ * settings may let those set any header. Browsers send `Sec-Fetch-Site` only over TLS and to localhost, hence `Origin`.
+ */
+export function isFromOwnPage({ headers }: Pick<IncomingRequest, 'headers'>): boolean {
+  const { origin, host, 'sec-fetch-site': site } = headers
+  if (headers[pageHeader] === undefined) return false
+  if (site !== undefined) return site === 'same-origin'
+  return origin === undefined || (host !== undefined && URL.parse(origin)?.host === host)
 }

@@ -2,9 +2,14 @@
  * The browser's client for the dashboard API: sign-in, reads, actions and newline-delimited JSON streams. The session token is
  * kept in web storage, which no other origin can read.
  */
-import { type DashboardAction, heartbeatMs, type ReadResponses, type SessionResponse } from '../protocol.js'
+import { type DashboardAction, heartbeatMs, pageHeader, type ReadResponses, type SessionResponse } from '../protocol.js'
 
 export class UnauthorizedError extends Error {}
+/** The server wants to check the visitor again. Open the stream anew. */
+export class ExpiredStreamError extends Error {}
+
+/** The page is part of an app, whose login admits the visitor. The web storage and the Authorization header are then the app's. */
+export const isMounted = document.documentElement.hasAttribute('data-mounted')
 
 interface Reader<T> {
   opened?(): void
@@ -70,6 +75,7 @@ export function subscribe<T>(path: string, reader: Reader<T>): () => void {
       throw new Error('the connection was closed')
     } catch (error) {
       if (signal.aborted) return
+      if (error instanceof ExpiredStreamError) return void connect(signal)
       reader.lost(error as Error)
       if (!(error instanceof UnauthorizedError))
         setTimeout(() => void connect(signal), error instanceof RejectedError ? rejectedMs : reconnectMs)
@@ -109,16 +115,22 @@ export async function readStream<T>(
     lines[0] = rest + lines[0]
     rest = lines.pop() ?? ''
     const items = lines.filter((line) => line !== '').map((line) => JSON.parse(line))
-    const error: string | undefined = items.at(-1)?.error
-    if (error !== undefined) items.pop()
+    const { error, isExpired }: { error?: string; isExpired?: true } = items.at(-1) ?? {}
+    if (error !== undefined || isExpired) items.pop()
     if (items.length > 0) reader.received(items)
+    if (isExpired) throw new ExpiredStreamError('the stream has expired')
     if (error !== undefined) throw new RejectedError(error)
     if (items.length > 0) await new Promise((resume) => setTimeout(resume, pauseMs))
   }
 }
 
 async function request(path: string, init: RequestInit, secret = sessionToken()): Promise<Response> {
-  const response = await fetch(`api/${path}`, { ...init, headers: { authorization: `Bearer ${secret}` } })
+  const headers: Record<string, string> = isMounted
+    ? { [pageHeader]: '1', 'content-type': 'application/json' }
+    : { authorization: `Bearer ${secret}` }
+  // An app's login page would come with status 200, and pass for the success of an action.
+  const response = await fetch(`api/${path}`, { ...init, headers, redirect: isMounted ? 'manual' : 'follow' })
+  if (response.type === 'opaqueredirect') throw new UnauthorizedError('Your login has ended.')
   if (response.ok) return response
   // A proxy in front of the server responds with a page of its own.
   const { error } = await response.json().catch(() => ({ error: `the server responded with status ${response.status}` }))

@@ -16,7 +16,7 @@ import type { SessionIdentity } from '../protocol.js'
 import { sortedNodes, sortedServices } from '../summary.js'
 import { type Address, useAddress } from './address.js'
 import { Confirm, useOutcomes } from './confirm.js'
-import { fetchSession, signIn, signOut, UnauthorizedError } from './connection.js'
+import { fetchSession, isMounted, signIn, signOut, UnauthorizedError } from './connection.js'
 import { DashboardContext, type DashboardState, type PendingAction, useDashboard } from './dashboard-state.js'
 import { EventsPage } from './events.js'
 import { NodesPage, QueuesPage, ServicesPage } from './list-pages.js'
@@ -76,9 +76,11 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
         <small class="identity" title={identity.name}>
           {identity.name}
         </small>
-        <button type="button" class="small" onClick={() => void signOut().then(restart, restart)}>
-          Sign out
-        </button>
+        {!isMounted && (
+          <button type="button" class="small" onClick={() => void signOut().then(restart, restart)}>
+            Sign out
+          </button>
+        )}
       </header>
       <Breadcrumbs address={address} cluster={status?.id} />
       {stale && (
@@ -140,7 +142,7 @@ function whyStale({ lost, faults = [], status: [status] = [] }: ClusterState): s
 }
 
 function linkKey(): string | null {
-  return new URLSearchParams(location.hash.slice(1)).get('key')
+  return isMounted ? null : new URLSearchParams(location.hash.slice(1)).get('key')
 }
 
 function restart(): void {
@@ -164,7 +166,7 @@ async function start(ended?: string): Promise<void> {
     rejection = (error as Error).message
   }
   const { identity, acceptsKeys } = await fetchSession().catch((error: Error) => {
-    rejection = `The dashboard’s server is not responding: ${error.message}`
+    rejection = error instanceof UnauthorizedError ? error.message : `The dashboard’s server is not responding: ${error.message}`
     return { identity: undefined, acceptsKeys: false }
   })
   const closed = <SignIn refusal={rejection} acceptsKeys={acceptsKeys} onSignedIn={restart} />

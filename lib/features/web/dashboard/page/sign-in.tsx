@@ -1,6 +1,6 @@
 /** The dashboard's sign-in form, which exchanges an access key for a session. */
 import { useRef, useState } from 'preact/hooks'
-import { signIn } from './connection.js'
+import { isMounted, signIn } from './connection.js'
 
 export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolean; onSignedIn: () => void }) {
   const input = useRef<HTMLInputElement>(null)
@@ -27,7 +27,11 @@ export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolea
           {rejection}
         </p>
       )}
-      {props.acceptsKeys ? (
+      {isMounted ? (
+        <button type="button" class="primary" onClick={() => location.reload()}>
+          Reload
+        </button>
+      ) : props.acceptsKeys ? (
         <>
           <label class="stack">
             Access key

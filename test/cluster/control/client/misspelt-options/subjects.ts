@@ -141,6 +141,8 @@ export async function startSubjects(t: Test, root: string, logger: Logger): Prom
     connect: () => [invitation, { logger }],
     createPeer: () => [{ logger, drivers: [] }],
     serveDashboard: () => [peer, { listen: '127.0.0.1:0' }],
+    dashboardHandler: () => [peer, { authorize: noop }],
+    queueMetrics: () => [peer],
     serveDockerApi: () => [peer, { path: join(dir, 'docker.sock') }],
     listBackups: () => [{ url: target.url }],
     verifyBackup: () => [target],

@@ -5,7 +5,7 @@
 import { type LogWindow, lineHashOf, trimLogWindow, withNewRows } from '../../log-view.js'
 import type { LogBatch, LogRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
-import { readStream, UnauthorizedError } from '../connection.js'
+import { ExpiredStreamError, readStream, UnauthorizedError } from '../connection.js'
 
 /** A search, as stored in the page's URL. Times are in ISO 8601. */
 export interface LogSearch {
@@ -171,7 +171,7 @@ export class LogReader {
       if (side === 'later') this.isLive = false
     } catch (error) {
       if (stop.signal.aborted || error instanceof UnauthorizedError) return
-      this.fault = `Trying again: ${(error as Error).message}`
+      if (!(error instanceof ExpiredStreamError)) this.fault = `Trying again: ${(error as Error).message}`
       this.#retry(side)
     }
     this.#changed()
