@@ -18,7 +18,7 @@ import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/resources/service/http-routes.js'
 import { type ServedRoute, servedRoutes } from '../../protocol/store/resources/service/served-routes.js'
 import { evaluateChallenge } from './acme-challenge.js'
-import { newKey, type OrderDeps, orderCertificate } from './acme-order.js'
+import { type FinalizedOrder, newKey, type OrderDeps, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { readValidity, renewalMs } from './certificates.js'
 import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js'
@@ -46,6 +46,8 @@ interface Failure {
   readonly notBeforeMs: number
   /** The spec versions of the services that route this host, at the time of the failure. */
   readonly versions: string
+  /** The next attempt fetches this order's certificate instead of ordering another. */
+  readonly unfetched: FinalizedOrder | undefined
 }
 
 const orderMs = 120_000
@@ -55,6 +57,8 @@ const dnsDefaults = { timeoutMs: 120_000, waitMs: 30_000 }
  */
 const recordSubject = 'dns-01 record'
 const pollMs = 1_000
+/** With the backoff, this many attempts take almost two hours. The certificate then counts as lost. */
+const fetchAttempts = 6
 const quotaPollMs = 60_000
 const directoryLabel = 'skein.acme-directory'
 
@@ -222,9 +226,14 @@ export class AcmeController {
     const limited = (retryAfter: unknown): void => {
       notBeforeMs = Math.max(notBeforeMs, clock.wallMs() + retryAfterMs(retryAfter, clock.wallMs()))
     }
+    let { unfetched } = this.#failures.get(host) ?? {}
+    const finalized: OrderDeps['finalized'] = (order) => {
+      unfetched = order
+    }
     try {
-      const pem = await abortable(this.#order(host, signal, limited), signal, 'order')
+      const pem = await abortable(this.#order(host, { signal, limited, unfetched, finalized }), signal, 'order')
       await this.#write(host, pem)
+      unfetched = undefined
       if (renewalMs(pem) <= clock.wallMs()) throw new Error('the new certificate is due for renewal already; check the clock')
       this.#failures.delete(host)
       logger.info({ host }, 'received a certificate')
@@ -232,7 +241,8 @@ export class AcmeController {
       const count = (this.#failures.get(host)?.count ?? 0) + 1
       const reason = overdue.signal.aborted ? `the order took longer than ${limitMs / 1000} s` : messageOf(error)
       const retryAtMs = Math.max(notBeforeMs, clock.wallMs() + pauseAfter(count))
-      this.#failures.set(host, { count, reason, retryAtMs, notBeforeMs, versions })
+      if (count % fetchAttempts === 0) unfetched = undefined
+      this.#failures.set(host, { count, reason, retryAtMs, notBeforeMs, versions, unfetched })
       if (this.loop.signal.aborted) return
       logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: reason }, 'could not get a certificate')
       this.#deps.failed()
@@ -241,7 +251,8 @@ export class AcmeController {
     }
   }
 
-  async #order(host: string, signal: AbortSignal, limited: OrderDeps['limited']): Promise<string> {
+  async #order(host: string, attempt: Pick<OrderDeps, 'signal' | 'limited' | 'unfetched' | 'finalized'>): Promise<string> {
+    const { signal } = attempt
     const { acme, clock, proxies } = this.#deps
     const lack = missingOptionMessage(acme, host)
     if (acme === undefined || lack !== undefined) throw new Error(lack)
@@ -260,7 +271,7 @@ export class AcmeController {
         if (decision === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(responses)}`)
       }
     }
-    return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })
+    return await orderCertificate(host, { ...acme, ...attempt, accountKey, publish, pause: wait })
   }
 
   async #addRecord(record: DnsRecord, signal: AbortSignal): Promise<void> {

@@ -2,18 +2,30 @@
 import { generateKeyPairSync } from 'node:crypto'
 import type { Client, Order } from 'acme-client'
 import { type AcmeOptions, isWildcard } from '../../model/traffic/http-route.js'
+import { RateLimitError, type TransportDeps, withTransport } from './acme-transport.js'
 
-export interface OrderDeps extends AcmeOptions {
+/** An order that the authority has accepted. It counts against the few certificates that a name may get in a week. */
+export interface FinalizedOrder {
+  readonly order: Order
+  /** PEM. */
+  readonly key: string
+}
+
+export interface OrderDeps extends AcmeOptions, TransportDeps {
   /** PEM. */
   readonly accountKey: string
-  readonly signal: AbortSignal
+  /** An earlier order whose certificate could not be fetched. It takes the place of a new one. */
+  readonly unfetched: FinalizedOrder | undefined
+  /** Receives the order once the authority has accepted it, and undefined if it turns out to be invalid. */
+  finalized(order: FinalizedOrder | undefined): void
   /** Resolves when the nodes, or the name servers, answer the challenge. */
   publish(token: string, keyAuthorization: string): Promise<void>
-  /** Receives the `Retry-After` header of each response with status 429 or 503 (RFC 8555 §6.6). */
-  limited(retryAfter: unknown): void
   /** Waits before the next poll. Rejects once the order is given up. */
   pause(): Promise<void>
 }
+
+/** Let's Encrypt reads from replicas, which may not have a new order or certificate yet. */
+const readAttempts = 15
 
 export function newKey(): string {
   return String(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }))
@@ -22,37 +34,7 @@ export function newKey(): string {
 /** Returns the chain and its key as PEM. */
 export async function orderCertificate(host: string, deps: OrderDeps): Promise<string> {
   const acme = await load()
-  const { origin } = new URL(deps.directory)
-  // The library would repeat failed requests on timers that cannot be cancelled. The controller repeats the whole order instead.
-  const settings = { signal: deps.signal, retryAttempt: Number.POSITIVE_INFINITY }
-  const { request, response } = acme.axios.interceptors
-  let limit: Error | undefined
-  const hook = request.use((config) => {
-    if (!config.url?.startsWith(origin)) return config
-    if (limit !== undefined) throw limit // no request follows a rate limit
-    return Object.assign(config, settings)
-  })
-  const listener = response.use((response) => {
-    if (response.config.signal === deps.signal && (response.status === 429 || response.status === 503)) {
-      deps.limited(response.headers['retry-after'])
-      const detail: unknown = response.data?.detail
-      limit = new Error(
-        `the authority responded with status ${response.status}${typeof detail === 'string' ? `: ${detail}` : ''}`,
-      )
-    }
-    return response
-  })
-  try {
-    return await placeOrder(acme, host, deps)
-  } catch (cause) {
-    if (limit !== undefined) throw limit
-    if (!(cause instanceof TypeError)) throw cause
-    // acme-client 5 fails like this when no response arrives.
-    throw new Error(`${deps.directory} cannot be reached, or its TLS certificate is not trusted`, { cause })
-  } finally {
-    request.eject(hook)
-    response.eject(listener)
-  }
+  return await withTransport(acme.axios, deps, () => placeOrder(acme, host, deps))
 }
 
 async function placeOrder(acme: typeof import('acme-client'), host: string, deps: OrderDeps): Promise<string> {
@@ -63,8 +45,9 @@ async function placeOrder(acme: typeof import('acme-client'), host: string, deps
   const account = { termsOfServiceAgreed: true, ...(deps.email && { contact: [`mailto:${deps.email}`] }) }
   // For a known key the library would send an update of the account, and an authority may refuse an empty update.
   await client.createAccount({ onlyReturnExisting: true }).catch(() => client.createAccount(account))
+  if (deps.unfetched !== undefined) return await fetchCertificate(client, deps.unfetched, deps)
   const order = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] })
-  for (const { status, challenges } of await client.getAuthorizations(order)) {
+  for (const { status, challenges } of await readPatiently(deps, () => client.getAuthorizations(order))) {
     if (status === 'valid') continue
     const challenge = challenges.find(({ type }) => type === wanted)
     if (challenge === undefined) throw new Error(`the authority offers no ${wanted} challenge`)
@@ -73,7 +56,24 @@ async function placeOrder(acme: typeof import('acme-client'), host: string, deps
   }
   const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKey())
   await client.finalizeOrder(await waitForStatus('ready', client, order, deps), request)
-  return `${await client.getCertificate(await waitForStatus('valid', client, order, deps))}\n${String(key)}`
+  const finalized = { order, key: String(key) }
+  deps.finalized(finalized)
+  return await fetchCertificate(client, finalized, deps)
+}
+
+async function fetchCertificate(client: Client, { order, key }: FinalizedOrder, deps: OrderDeps): Promise<string> {
+  const valid = await waitForStatus('valid', client, order, deps)
+  return `${await readPatiently(deps, () => client.getCertificate(valid))}\n${key}`
+}
+
+async function readPatiently<T>(deps: OrderDeps, read: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++, await deps.pause()) {
+    try {
+      return await read()
+    } catch (error) {
+      if (attempt === readAttempts || error instanceof RateLimitError) throw error
+    }
+  }
 }
 
 async function load(): Promise<typeof import('acme-client')> {
@@ -91,9 +91,10 @@ async function load(): Promise<typeof import('acme-client')> {
  */
 async function waitForStatus(status: Order['status'], client: Client, order: Order, deps: OrderDeps): Promise<Order> {
   for (; ; await deps.pause()) {
-    const latest = await client.getOrder(order)
+    const latest = await readPatiently(deps, () => client.getOrder(order))
     if (latest.status === status) return latest
     if (latest.status !== 'invalid') continue
+    deps.finalized(undefined)
     const challenges = (await client.getAuthorizations(order)).flatMap((each) => each.challenges)
     const error: { detail?: string } | undefined = challenges.find((each) => each.error)?.error ?? latest.error
     throw new Error(`the authority refused the order: ${error?.detail ?? 'it gave no reason'}`)

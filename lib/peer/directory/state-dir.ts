@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
-import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
+import { deniedAccessAdvice } from '../../base/storage/denied-access.js'
 import { mkdir, rm } from '../../base/storage/queued-files.js'
 import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
 import { isFirstLevel } from '../../model/capabilities.js'
@@ -202,7 +202,7 @@ async function makeDirectory(path: string): Promise<void> {
 
 /** Wraps a file system error with the directory's path and a hint. */
 export function unusableDirError({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
-  const advice = otherOwnerAdvice(path, cause) ?? 'give a directory this user can write, or make this one writable'
+  const advice = deniedAccessAdvice(path, cause) ?? 'give a directory this user can write, or make this one writable'
   const message = `dir ${path}: ${messageOf(cause)}; ${advice}`
   return diskFull(path, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: path }, { cause })
 }

@@ -18,6 +18,11 @@ export function spawnThread(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): {
   const [calls, questions, urgent] = [new MessageChannel(), new MessageChannel(), new MessageChannel()]
   const ends = (end: 'port1' | 'port2') => ({ calls: calls[end], questions: questions[end], urgent: urgent[end] })
   const { NODE_OPTIONS: nodeOptions, ...env } = process.env
+  const own = {
+    // Yarn's Plug'n'Play finds packages only through its preloads.
+    env: process.versions.pnp === undefined ? env : { ...process.env },
+    execArgv: [...(nodeOptions?.split(' ') ?? []), ...process.execArgv].filter((flag) => inheritedFlags.test(flag)),
+  }
   try {
     const worker = new Worker(program, {
       eval: true,
@@ -25,9 +30,8 @@ export function spawnThread(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): {
       // Node does not notice when a socket closes a task's pipe. At the thread's exit it would close that file descriptor again,
       // although the app may have reused the number.
       trackUnmanagedFds: false,
-      // Yarn's Plug'n'Play finds packages only through its preloads.
-      env: process.versions.pnp === undefined ? env : { ...process.env },
-      execArgv: [...(nodeOptions?.split(' ') ?? []), ...process.execArgv].filter((flag) => inheritedFlags.test(flag)),
+      // A worker with flags of its own is free of the permission model. Without any, it has the app's, wherever those were set.
+      ...(process.permission === undefined && own),
       workerData: { ...data, nodeOptions, ports: ends('port2') } satisfies ThreadData,
       transferList: Object.values(ends('port2')),
     })

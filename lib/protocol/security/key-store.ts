@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
-import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
+import { deniedAccessAdvice } from '../../base/storage/denied-access.js'
 import { pathArgument } from '../../base/text/command-text.js'
 import type { Access } from '../../model/nodes/access.js'
 import { type KeyPair, readPrivateKey, writePrivateKey } from './keys.js'
@@ -114,7 +114,7 @@ export class KeyStore {
     try {
       await writeFileAtomic(this.file, `${JSON.stringify(form)}\n`)
     } catch (cause) {
-      const message = `dir ${this.#dir}: ${messageOf(cause)}; ${otherOwnerAdvice(this.#dir, cause) ?? 'make it writable for this user'}`
+      const message = `dir ${this.#dir}: ${messageOf(cause)}; ${deniedAccessAdvice(this.#dir, cause) ?? 'make it writable for this user'}`
       throw diskFull(this.#dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: this.#dir }, { cause })
     }
   }

@@ -97,7 +97,9 @@ function createSerialMarker(deps: FeatureDeps): (location: BackupTarget, signal:
     // The scheduled directory must get no new marker while its mount is missing.
     const target =
       was?.target === id ? guardedTarget(deps, { ...unsealTarget(deps, was), ...location }) : targetOf(deps, location)
-    const mark = () => markTarget(deps, target, { isInUse: was?.target === id && !was.isPaused, signal })
+    const isInUse = was?.target === id && !was.isPaused
+    const hasSameKeys = isInUse && unsealTarget(deps, was).s3?.accessKeyId === location.s3?.accessKeyId
+    const mark = () => markTarget(deps, target, { isInUse, hasSameKeys, signal })
     if (!isDirectory(location.url)) return await mark()
     const lock = locks.get(id) ?? new Semaphore(1)
     locks.set(id, lock)

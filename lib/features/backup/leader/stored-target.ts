@@ -106,18 +106,23 @@ export async function markerOf(target: ObjectStore, signal: AbortSignal | undefi
  * Writes the marker and resolves with it. Checks that the leader can write and list, and that every manager sees the same
  * directory.
  * With `isInUse`, unreachable managers are tolerated: an app must be able to set the same schedule at each start, and each write
- * checks the marker anyway.
+ * checks the marker anyway. With `hasSameKeys`, the bucket's credentials have passed this check before.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
  */
 export async function markTarget(
   deps: FeatureDeps,
   target: ObjectStore,
-  { isInUse, signal }: { readonly isInUse: boolean; readonly signal: AbortSignal },
+  { isInUse, hasSameKeys, signal }: { readonly isInUse: boolean; readonly hasSameKeys?: boolean; readonly signal: AbortSignal },
 ): Promise<string> {
-  const marker = (await markerOf(target, signal)) || `${randomUUID()}\n`
-  await target.put(markerKey, [toBytes(marker)], signal)
-  await target.list(runsFolder, signal)
   const { url } = target
+  const found = await markerOf(target, signal)
+  const marker = found || `${randomUUID()}\n`
+  await target.put(markerKey, [toBytes(marker)], signal).catch(async (error: unknown) => {
+    if (found === '' || isDirectory(url) || !/ObjectLocked/.test(messageOf(error))) throw error
+    // A bucket lock forbids overwriting, so only a new object shows that new credentials may write. It cannot be deleted either.
+    if (!hasSameKeys) await probeBucket(target, signal)
+  })
+  await target.list(runsFolder, signal)
   if (!isDirectory(url)) await checkBucketListing(target, signal)
   for (const id of isDirectory(url) ? deps.managers().filter((each) => each !== deps.node) : []) {
     const reason = await deps.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
@@ -138,6 +143,10 @@ async function checkBucketListing(bucket: ObjectStore, signal: AbortSignal): Pro
   const listed = await bucket.list(markerKey, signal).catch(() => [])
   if (listed.some(({ key }) => key === markerKey)) return
   // Some servers list only whole folders, and a policy may allow only the folder of the backups.
+  await probeBucket(bucket, signal)
+}
+
+async function probeBucket(bucket: ObjectStore, signal: AbortSignal): Promise<void> {
   const probe = `${runsFolder}probe-${randomUUID()}`
   await bucket.put(probe, [toBytes('\n')], signal)
   await requireListed(bucket, probe, signal)

@@ -65,11 +65,13 @@ export function parseListPage(body: Buffer): { readonly objects: readonly Stored
 }
 
 /** True if the same request may succeed later. A new bucket responds with 307 until its name has propagated. */
-export function isTransientS3Error(status: number, code: string): boolean {
+export function isTransientS3Error(status: number, { code, message }: Pick<S3Error, 'code' | 'message'>): boolean {
   if (fullCodes.test(code)) return false
   // Proxies have statuses of their own, such as Cloudflare's 520 to 530.
   if (status >= 500) return ![501, 505, 507].includes(status)
-  return [307, 408, 429].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody|BadDigest)$/.test(code)
+  // An upload that was cut short is InvalidRequest to Backblaze B2, and ClientDisconnect to Cloudflare R2.
+  if (code === 'InvalidRequest') return /body was too small/i.test(message)
+  return [307, 408, 429].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody|BadDigest|ClientDisconnect)$/.test(code)
 }
 
 /** @param explanation The server's own message, without credentials and without the bucket's name. */

@@ -9,6 +9,7 @@ import { AwsV4Signer } from 'aws4fetch'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
 import { codeOf } from '../../../base/errors.js'
+import { sendOutgoing } from '../../../base/net/outgoing-request.js'
 import { pause } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
 import { providerMessage } from '../../../base/text/provider-message.js'
@@ -60,25 +61,19 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
     }).sign()
     const length = method === 'PUT' && { 'content-length': sumBy(parts, (part) => part.length) }
     const headers = { ...Object.fromEntries(signed.headers), ...length }
-    const { request } = await (signed.url.protocol === 'https:' ? import('node:https') : import('node:http'))
-    const sent = request(signed.url, { method, headers, agent: false, timeout: limits.stallMs, ...(signal && { signal }) })
-    return await new Promise<S3Response>((resolve, reject) => {
-      sent.on('timeout', () => reject(Object.assign(new Error('the connection has stalled'), { code: 'ETIMEDOUT' })))
-      sent.on('error', reject).on('response', (response) => void readResponse(response, into).then(resolve, reject))
-      for (const part of parts) sent.write(part)
-      sent.end()
-    }).finally(() => sent.destroy())
+    return await readResponse(await sendOutgoing(signed.url, { method, headers, body: parts, stallMs: limits.stallMs, signal }), into)
   }
 
   /**
    * Corrects the region or the clock skew from an error response. Returns true if the request should be sent again. Concurrent
    * requests all receive the same correction.
    */
-  function learnFrom({ headers }: S3Response, error: S3Error, attempt: number): boolean {
-    const region = String(headers['x-amz-bucket-region'] ?? error.region)
+  function learnFrom({ headers }: S3Response, error: S3Error, askedRegion: string, attempt: number): boolean {
+    const redirectedTo = /\bs3[.-]([a-z]{2}(?:-[a-z]+)+-\d+)\.amazonaws\./.exec(headers.location ?? '')?.[1]
+    const region = String(headers['x-amz-bucket-region'] ?? redirectedTo ?? error.region)
     const serverMs = Date.parse(error.serverTime || (headers.date ?? ''))
     if (error.code === 'RequestTimeTooSkewed' && serverMs > 0) known.skewMs = serverMs - clock.wallMs()
-    else if (/^[-\w]{1,64}$/.test(region) && region !== known.region) known.region = region
+    else if (/^[-\w]{1,64}$/.test(region) && region !== askedRegion) known.region = region
     else return false
     return attempt < 4
   }
@@ -86,6 +81,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
   /** Resolves with undefined for a missing key. `read` returns undefined for a body that is cut off. */
   async function sendRequest<T>(request: Request, read: (body: Buffer) => T | undefined): Promise<T | undefined> {
     for (let attempt = 1; ; attempt++) {
+      const { region } = known
       const response = await send(request).catch((cause: unknown) => ({ cause }))
       throwIfAborted(request.signal)
       let reason = 'the server has sent an incomplete list; check that AWS_ENDPOINT_URL names an S3 server'
@@ -101,10 +97,10 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
         const { code } = error
         if (response.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
         if (response.status >= 300) reason = describeS3Error(response.status, code, providerMessage(error.message, secrets))
-        if (response.status >= 300 && !isTransientS3Error(response.status, code)) {
-          if (learnFrom(response, error, attempt)) continue
-          throw targetFault(url, reason)
-        }
+        const isFinal = response.status >= 300 && !isTransientS3Error(response.status, error)
+        // For up to a day, other regions respond to a new bucket with 307 instead of 301.
+        if ((isFinal || response.status === 307) && learnFrom(response, error, region, attempt)) continue
+        if (isFinal) throw targetFault(url, reason)
       }
       if (attempt >= limits.attempts) throw targetOutage(url, `after ${attempt} attempts, ${reason}`)
       await pause(clock, backoffMs(attempt - 1, limits, systemRandom), request.signal)

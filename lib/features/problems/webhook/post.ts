@@ -2,7 +2,8 @@
 
 import { createHmac } from 'node:crypto'
 import type { Clock } from '../../../base/clock.js'
-import { releaseVersion } from '../../../base/version.js'
+import { codeOf } from '../../../base/errors.js'
+import { sendOutgoing } from '../../../base/net/outgoing-request.js'
 import type { WebhookSpec } from '../../../protocol/contract/insight/problems.js'
 import { lookupWithFallback } from './lookup.js'
 
@@ -19,34 +20,26 @@ export async function postWebhook(
   clock: Clock,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
-  const { request } = await (new URL(url).protocol === 'https:' ? import('node:https') : import('node:http'))
   const headers = {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(body),
-    'user-agent': `skein/${releaseVersion}`,
     ...(secret !== undefined && { 'x-skein-signature': `sha256=${createHmac('sha256', secret).update(body).digest('hex')}` }),
   }
-  return await new Promise<string | undefined>((resolve, reject) => {
-    const sent = request(url, {
-      method: 'POST',
-      headers,
-      agent: false,
-      lookup: lookupWithFallback(clock),
-      ...(signal && { signal }),
+  const late = new AbortController()
+  const cancel = clock.after(webhookTimeoutMs, () => late.abort())
+  try {
+    const response = await sendOutgoing(new URL(url), {
+      ...{ method: 'POST', headers, body: [body], lookup: lookupWithFallback(clock) },
+      // The timer above comes first.
+      stallMs: 2 * webhookTimeoutMs,
+      signal: AbortSignal.any([late.signal, signal ?? []].flat()),
     })
-    const end = (failure: string | undefined): void => {
-      cancel()
-      sent.destroy()
-      resolve(failure)
-    }
-    const cancel = clock.after(webhookTimeoutMs, () => end(`the receiver did not respond within ${webhookTimeoutMs / 1_000} s`))
-    sent.on('response', ({ statusCode = 0 }) =>
-      end(statusCode >= 200 && statusCode < 300 ? undefined : `the receiver responded with ${statusCode}`),
-    )
-    sent.on('error', (error) => {
-      cancel()
-      reject(error)
-    })
-    sent.end(body)
-  }).catch(({ code = 'an unknown error' }: NodeJS.ErrnoException) => `the receiver cannot be reached: ${code}`)
+    const { statusCode = 0 } = response.destroy()
+    return statusCode >= 200 && statusCode < 300 ? undefined : `the receiver responded with ${statusCode}`
+  } catch (error) {
+    if (late.signal.aborted) return `the receiver did not respond within ${webhookTimeoutMs / 1_000} s`
+    return `the receiver cannot be reached: ${signal?.aborted ? 'ABORT_ERR' : (codeOf(error) ?? 'an unknown error')}`
+  } finally {
+    cancel()
+  }
 }

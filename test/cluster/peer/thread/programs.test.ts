@@ -1,7 +1,7 @@
 // Tests that `thread: true`, which runs the peer in a worker thread, works from the published package however an app is started:
 // with Node flags, bundled, or under node:cluster. Each program must exit by itself.
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
@@ -71,4 +71,14 @@ t.test('a runtime whose threads have their own clocks, as Bun does, is refused a
     await connect(await peer.invite('worker'), { thread: true }).catch(show)
     await peer.stop()`
   t.equal(run(['--input-type=module', '-e', source]), 'ERR_SKEIN_PRECONDITION runtime unsupported\n'.repeat(2))
+})
+
+t.test('the permission model applies to the thread, and a peer says why it cannot use a directory', async (t) => {
+  const flags = ['--permission', '--allow-net', '--allow-fs-read=*', '--allow-addons', '--allow-worker', '--no-warnings']
+  const start = (dir: string) =>
+    `require('skein').createPeer({ thread: true, dir: '${dir}' }).then((peer) => peer.stop(), (error) => console.log(error.message))`
+  t.match(run([...flags, '-e', start('forbidden')]), /restricted/)
+  t.match(run(['-e', start('forbidden')], flags.join(' ')), /restricted/)
+  t.notOk(existsSync(join(cwd, 'forbidden')))
+  t.match(run([...flags, '--allow-fs-write=*', '-e', start('allowed')]), /forbids fsync.*start Node without --permission/)
 })

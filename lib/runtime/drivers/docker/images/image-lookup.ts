@@ -52,7 +52,7 @@ export async function findImage(
 /**
  * Resolves a tag to a digest in its registry. The node sends a HEAD request itself, because the engine's lookup counts against
  * Docker Hub's pull limit, and Podman has none. It falls back on the engine where the engine's proxy, mirrors or client
- * certificates may be needed.
+ * certificates may be needed, and after status 403, which may come from a filter that lets only known clients pass.
  */
 export async function queryRegistry(
   engine: Engine,
@@ -63,14 +63,15 @@ export async function queryRegistry(
   const { lookUpTag } = await import('./registry-client.js')
   const access = await accessOf(engine, reference.registry, credentials, signal)
   const own = access && (await lookUpTag(reference, access))
-  const hasResponse = own?.type !== 'unreachable' || own.isOverloaded === true
-  if (own !== undefined && (hasResponse || isPodman(await engine.version(signal))))
+  const isFinal = own?.type === 'found' || (own?.type === 'unreachable' ? own.isOverloaded : !own?.isForbidden)
+  if (own !== undefined && (isFinal || isPodman(await engine.version(signal))))
     return own.type === 'found' ? own : { type: own.type, why: own.why }
   try {
     const headers = authHeader(reference.registry, credentials)
     const response = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
     return { type: 'found', digest: response.Descriptor.digest }
   } catch (error) {
+    if (own?.type === 'denied') return { type: own.type, why: own.why }
     const { type, why } = failureOf(error, credentials)
     return { type: type === 'missing' || type === 'denied' ? type : 'unreachable', why }
   }

@@ -42,6 +42,7 @@ import { markerTagOf, variantName } from './image-marks.js'
 import { describedAs, fitOf, forPlatform, type ReadyImage, variantFor } from './image-platform.js'
 import { pullImage } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
+import { PlatformMisses } from './platform-misses.js'
 import { lendImage, pinForTenant } from './tenant-images.js'
 
 /** What the store needs from the running driver. It is looked up on each use, because each start of the peer has its own driver. */
@@ -100,6 +101,7 @@ export class DockerStore implements EngineStore {
   readonly #helpers: CredentialHelpers
   /** The last queued load from the cluster's blob store, by image name. */
   readonly #loads = new Map<string, Promise<unknown>>()
+  readonly #misses = new PlatformMisses()
   readonly #pulls = new Map<string, SharedPull>()
 
   readonly calls: EngineStore['calls'] = {
@@ -305,30 +307,41 @@ export class DockerStore implements EngineStore {
     if (present !== undefined && fitOf(present.info, wanted) === 'exact') return present
     // A pull of a bare tag would replace an image that the user has put there.
     if (present !== undefined && platform === undefined && !name.includes('@')) return present
+    const key = `${name} ${platform} ${requester.namespace}`
+    const isUsable = present !== undefined && (platform === undefined || fitOf(present.info, wanted) !== 'none')
+    const miss = this.#misses.get(key)
+    if (miss !== undefined && present !== undefined && (isUsable || miss.error === undefined)) return present
+    if (miss?.error !== undefined) throw miss.error
     // The classic store holds one image per digest, so the images for the engine's platform and for another must not replace each
     // other.
     const isSecond = present !== undefined || wanted !== enginePlatform
     const variant = isSecond ? await this.#fetchVariant(requester, engine, name, wanted, signal) : undefined
-    if (variant !== undefined) return variant
+    if (typeof variant === 'object') return variant
+    let isCertain = name.includes('@') && variant !== 'unknown'
     try {
       await this.#sharePull(requester, engine, name, platform, signal)
     } catch (error) {
-      if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none'))
-        throw error
+      if (isCertain) this.#misses.record(key, error)
+      if (!isUsable || signal.aborted) throw error
+      isCertain = false
     }
     const pulled = await findReady()
     if (pulled === undefined) throw new Error('the image was removed during its pull')
+    if (isCertain && fitOf(pulled.info, wanted) !== 'exact') this.#misses.record(key)
     return pulled
   }
 
-  /** Pulls one platform of an index by its own digest. Undefined for containerd's store, and if the registry lists no such platform. */
+  /**
+   * Pulls one platform of an index by its own digest. Undefined for containerd's store, and if the registry lists no such
+   * platform. `unknown` if the registry has not responded.
+   */
   async #fetchVariant(
     requester: Requester,
     engine: Engine,
     image: string,
     platform: string,
     signal: AbortSignal,
-  ): Promise<ReadyImage | undefined> {
+  ): Promise<ReadyImage | 'unknown' | undefined> {
     const reference = parseImage(image)
     if (reference.digest === undefined || (await hasContainerdStore(engine, signal))) return undefined
     const name = variantName(this.#host.cluster, image, platform)
@@ -340,7 +353,9 @@ export class DockerStore implements EngineStore {
         await this.#host.credentials(requester.image, signal, requester.namespace),
         signal,
       )
-      const variant = access && variantFor(await listVariants(reference, access), platform)
+      const variants = access ? await listVariants(reference, access) : []
+      if (variants === undefined) return 'unknown'
+      const variant = variantFor(variants, platform)
       if (variant === undefined) return undefined
       const pinned = image.replace(/@.*/, `@${variant.digest}`)
       await this.#sharePull(requester, engine, pinned, undefined, signal)

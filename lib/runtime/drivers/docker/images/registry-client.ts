@@ -4,13 +4,12 @@
  * @see The OCI distribution specification, and Docker's token authentication
  */
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
 import { readdir, readFile } from 'node:fs/promises'
-import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
-import https from 'node:https'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
 import { readStreamAtMost } from '../../../../base/async/read-stream.js'
 import { messageOf } from '../../../../base/errors.js'
+import { sendOutgoing } from '../../../../base/net/outgoing-request.js'
 import { providerMessage } from '../../../../base/text/provider-message.js'
 import {
   type Credentials,
@@ -32,6 +31,8 @@ export interface RegistryAccess {
 type Rejection = Exclude<RegistryAnswer, { type: 'found' }> & {
   /** The registry responded with 429 or 5xx. */
   readonly isOverloaded?: true
+  /** The status was 403, which a bot filter in front of the registry sends too. */
+  readonly isForbidden?: true
   /** The registry responded, but its certificate was rejected. */
   readonly isUntrusted?: true
 }
@@ -107,13 +108,13 @@ export async function hashManifest(reference: ImageReference, access: RegistryAc
   }
 }
 
-/** The per-platform images of an index. Empty for a single-platform image, or if the index cannot be fetched. Never rejects. */
-export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly ImageVariant[]> {
+/** The per-platform images of an index. Empty for a single-platform image, and undefined if the request fails. Never rejects. */
+export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly ImageVariant[] | undefined> {
   try {
     const { manifests = [] } = await fetchManifest(reference, access)
     return manifests.filter(({ digest }) => digestForm.test(digest))
   } catch {
-    return [] // the engine's own pull then reports the reason
+    return undefined // the engine's own pull then reports the reason
   }
 }
 
@@ -198,7 +199,7 @@ function explanationIn(body: Buffer): string {
 
 function rejectionOf({ status, explanation }: Reply): Rejection {
   const why = explanation ? `HTTP ${status}: ${explanation}` : `HTTP ${status}`
-  if (status === 401 || status === 403) return { type: 'denied', why }
+  if (status === 401 || status === 403) return { type: 'denied', why, ...(status === 403 && { isForbidden: true }) }
   if (status === 429 || status >= 500) return { type: 'unreachable', why, isOverloaded: true }
   return { type: status === 404 ? 'missing' : 'unreachable', why }
 }
@@ -275,19 +276,8 @@ async function send(
   const { isInsecure, signal, secureContext } = access
   if (url.protocol !== 'https:' && !isInsecure) throw new Error(`it refers to ${url.host} without TLS`)
   const headers = { accept, ...(authorization !== undefined && { authorization }) }
-  const options = {
-    method: method === 'HEAD' ? method : 'GET',
-    headers,
-    signal,
-    agent: false,
-    secureContext,
-    rejectUnauthorized: !isInsecure,
-  }
-  const outgoing = (url.protocol === 'https:' ? https : http).request(url, options)
-  outgoing.setTimeout(stalledMs, () => outgoing.destroy(new Error('the connection has stalled')))
-  // An error after the response has begun also ends the reading below.
-  outgoing.on('error', () => undefined).end()
-  const [response] = (await once(outgoing, 'response')) as [IncomingMessage]
+  const options = { headers, signal, secureContext, stallMs: stalledMs, rejectUnauthorized: !isInsecure }
+  const response = await sendOutgoing(url, { ...options, method: method === 'HEAD' ? method : 'GET' })
   const status = response.statusCode ?? 0
   const reply = { url, status, headers: response.headers }
   if (method === 'DOWNLOAD' && status === 200) return { ...reply, body: Buffer.alloc(0), unread: response }

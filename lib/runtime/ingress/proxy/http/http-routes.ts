@@ -8,6 +8,7 @@
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/errors.js'
+import { systemClock } from '../../../../base/system.js'
 import { legacyPathStepText } from '../../../../model/legacy-text/path-step.js'
 import type { CatalogService, CatalogVersion } from '../../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../../model/traffic/closed-port.js'
@@ -15,6 +16,7 @@ import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefi
 import { type PortClaim, portsCollide, type ResolvedPort } from '../../../../model/traffic/port.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { DesiredListener } from '../listeners.js'
+import { AcmeChallenges } from './acme-challenges.js'
 import type { Downstream } from './downstream.js'
 import { type ExchangeDeps, type ExchangeRoute, HttpExchange } from './exchange.js'
 import { forwardedClient } from './forwarded.js'
@@ -41,7 +43,6 @@ interface RouteEntry extends ResolvedRoute, ExchangeRoute {
 }
 
 const noTarget: RequestTarget = { authority: '', host: '', path: '', query: '' }
-const challengePath = '/.well-known/acme-challenge/'
 
 export class HttpRoutes implements ProxyPart {
   ports: HttpPorts = { http: 0, https: 0 }
@@ -51,8 +52,7 @@ export class HttpRoutes implements ProxyPart {
   /** Reports load balancers in front of this node that are not configured as trusted proxies. */
   readonly #proxies: ProxyWatch
   readonly #rateLimits: RateLimits
-  /** The latest ACME challenge of each host (RFC 8555 §8.3). */
-  readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
+  readonly #challenges = new AcmeChallenges(systemClock)
   #services: readonly CatalogService[] = []
   #index = new RouteIndex<RouteEntry>([])
   /** The hosts with a certificate that are IP addresses. */
@@ -88,7 +88,7 @@ export class HttpRoutes implements ProxyPart {
   }
 
   setChallenge(host: string, token: string, answer: string): void {
-    this.#challenges.set(host, { path: challengePath + token, answer })
+    this.#challenges.set(host, token, answer)
   }
 
   claimOf(scheme: Scheme): PortClaim {
@@ -168,7 +168,7 @@ export class HttpRoutes implements ProxyPart {
   #listenerFor(scheme: Scheme): DesiredListener {
     this.#front ??= new HttpFrontend({
       counters: this.#context.counters,
-      certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
+      certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context ?? this.#challenges.placeholderFor(plainHost(host)),
       certificateAt: (local) => this.#certifiedEntry(this.#hostAt(local))?.pem,
       offersHttp2: (host) => this.#offersHttp2(isIP(host) === 0 ? plainHost(host) : this.#hostAt(host)),
       isTrusted: this.#context.isTrusted,

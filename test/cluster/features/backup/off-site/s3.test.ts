@@ -52,6 +52,9 @@ t.test('a backup succeeds although every request fails once', async (t) => {
     'a proxy': (_, response) => Boolean(response.writeHead(502).end('Bad Gateway')),
     Cloudflare: (_, response) => Boolean(response.writeHead(522).end()),
     BadDigest: (_, response) => sendS3Error(response, 400, 'BadDigest'),
+    'Cloudflare R2': (_, response) => sendS3Error(response, 400, 'ClientDisconnect'),
+    'Backblaze B2': (_, response) =>
+      Boolean(response.writeHead(400).end('<Error><Code>InvalidRequest</Code><Message>The request body was too small</Message></Error>')),
     'a reset': ({ request }) => Boolean(request.socket.resetAndDestroy()),
     'a cut body': (_, response) =>
       Boolean(response.writeHead(200, { 'content-length': 9 }).socket?.end('HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\ncut')),
@@ -196,4 +199,32 @@ t.test('a target is accepted only if it lists what was written', async (t) => {
   }
   await t.resolves(mark(), 'a narrow policy, on a server that reports an empty folder as missing')
   t.same(inRuns(), [])
+})
+
+t.test('the 307 of a new bucket corrects the region', async (t) => {
+  for (const headers of [{ 'x-amz-bucket-region': 'eu-west-1' }, { location: 'https://vault.s3-eu-west-1.amazonaws.com/shop/a' }]) {
+    const { server, open } = await start(t)
+    server.fault = ({ request }, response) =>
+      Boolean((request.headers.authorization?.includes('/eu-west-1/') ? response : response.writeHead(307, headers)).end())
+    const target = open({ region: 'us-east-1' })
+    await Promise.all([target.put('a', body), target.put('b', body)])
+    t.equal(server.seen.length, 4)
+  }
+})
+
+t.test('a locked bucket can be marked again, and only new keys leave a probe in it', async (t) => {
+  const { server, target } = await start(t)
+  const { signal } = new AbortController()
+  const mark = (hasSameKeys: boolean) => markTarget({} as never, target, { isInUse: true, hasSameKeys, signal })
+  let mayWrite = true
+  server.fault = ({ method, key }, response) => {
+    if (method === 'GET') return false
+    if (server.objects.has(key)) return sendS3Error(response, 403, 'ObjectLockedByBucketPolicy')
+    return !mayWrite && sendS3Error(response, 403, 'AccessDenied')
+  }
+  const marker = await mark(false)
+  t.same([await mark(true), server.objects.size], [marker, 1])
+  t.same([await mark(false), server.objects.size], [marker, 2])
+  mayWrite = false
+  await t.rejects(mark(false), /access is denied/)
 })

@@ -1,8 +1,13 @@
 import { statSync } from 'node:fs'
 import { codeOf } from '../errors.js'
 
-/** The advice if access was denied because a directory or its file belongs to another user, as after a start with sudo. */
-export function otherOwnerAdvice(dir: string, cause: unknown): string | undefined {
+/**
+ * The advice if access was denied by Node's permission model, or because a directory or its file belongs to another user, as after
+ * a start with sudo.
+ */
+export function deniedAccessAdvice(dir: string, cause: unknown): string | undefined {
+  if (codeOf(cause) === 'ERR_ACCESS_DENIED')
+    return "Node's permission model forbids fsync in any directory, and skein needs it to keep data safe; start Node without --permission, or leave out dir"
   const own = process.geteuid?.()
   if (own === undefined || (codeOf(cause) !== 'EACCES' && codeOf(cause) !== 'EPERM')) return undefined
   for (const path of [dir, (cause as NodeJS.ErrnoException).path ?? dir]) {
