@@ -2,7 +2,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import type { LookupFunction } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { SecureContext } from 'node:tls'
+import type { SecureContext, SecureContextOptions } from 'node:tls'
 import { whenAborted } from '../async/abort.js'
 import { codeOf, messageOf } from '../errors.js'
 import { releaseVersion } from '../version.js'
@@ -18,6 +18,7 @@ export interface OutgoingRequest {
   /** Also ends the reading of the response. */
   readonly signal?: AbortSignal | undefined
   readonly lookup?: LookupFunction
+  readonly ca?: SecureContextOptions['ca']
   readonly secureContext?: SecureContext
   readonly rejectUnauthorized?: boolean
 }
@@ -32,7 +33,10 @@ const nextAddressAfterMs = 1_000
  * Resolves when the response begins. Read it to its end or destroy it, which closes the connection. Follows no redirect.
  * @throws The error of the connection, or the signal's reason.
  */
-export async function sendOutgoing(url: URL, { body = [], stallMs, signal, ...options }: OutgoingRequest): Promise<IncomingMessage> {
+export async function sendOutgoing(
+  url: URL,
+  { body = [], stallMs, signal, ...options }: OutgoingRequest,
+): Promise<IncomingMessage> {
   const { Agent, request } = await (url.protocol === 'https:' ? import('node:https') : import('node:http'))
   signal?.throwIfAborted()
   const proxy = proxyFor(url, process.env)

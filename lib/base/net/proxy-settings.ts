@@ -11,7 +11,14 @@ export function proxyFor(url: URL, env: Readonly<Record<string, string | undefin
   const proxy = read(isSecure ? 'https_proxy' : 'http_proxy')
   if (proxy === '') return undefined
   const [host, port] = [url.hostname.replace(/^\[|\]$|\.$/g, ''), url.port || (isSecure ? '443' : '80')]
-  const exceptions = ['localhost', '127.0.0.0/8', '::1', ...read('no_proxy').toLowerCase().split(/[\s,]+/)]
+  const exceptions = [
+    'localhost',
+    '127.0.0.0/8',
+    '::1',
+    ...read('no_proxy')
+      .toLowerCase()
+      .split(/[\s,]+/),
+  ]
   if (exceptions.some((entry) => entry !== '' && covers(entry, host, port))) return undefined
   return proxy.includes('://') ? proxy : `http://${proxy}`
 }

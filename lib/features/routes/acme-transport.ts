@@ -50,8 +50,10 @@ export async function withTransport<T>(axios: Axios, deps: TransportDeps, work: 
 /** A signed request is valid only for its own URL, so only the others follow redirects. */
 async function send(url: URL, config: Parameters<Adapter>[0], signal: AbortSignal, redirects = 0) {
   const text: string | undefined = config.data ?? undefined
+  // An app may have made Node's default agent trust a private authority.
+  const { ca } = (await import('node:https')).globalAgent.options
   const response = await sendOutgoing(url, {
-    ...{ method: (config.method ?? 'GET').toUpperCase(), stallMs, signal },
+    ...{ method: (config.method ?? 'GET').toUpperCase(), stallMs, signal, ca },
     ...(text !== undefined && {
       headers: { 'content-type': 'application/jose+json', 'content-length': Buffer.byteLength(text) },
       body: [text],
