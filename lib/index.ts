@@ -53,7 +53,15 @@ export type { HealthCheck, ReadyCheck } from './model/spec/health.js'
 export type { JobSize, Schedule, ServiceMode } from './model/spec/mode.js'
 export type { Dependency, PreDeploy } from './model/spec/order.js'
 export type { Resources } from './model/spec/resources.js'
-export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/spec/service.js'
+export type {
+  CertificateUse,
+  ConfigUse,
+  Placement,
+  RestartPolicy,
+  SecretUse,
+  ServiceSpec,
+  TaskTemplate,
+} from './model/spec/service.js'
 export type { ReleaseOutcome } from './model/stacks/release.js'
 export type { ComposeDifference, StackMode } from './model/stacks/stack-mode.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/tasks/canary.js'

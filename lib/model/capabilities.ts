@@ -99,6 +99,8 @@ export const capabilities = {
   overrunClaims: 11,
   /** Locks with several holders. */
   lockSlots: 11,
+  /** Tasks that get a route's ACME certificate as a file, and renewals that keep the id of its secret. */
+  mountedCertificates: 11,
   /** Dead jobs stay unless their queue has `keepDead`. */
   lastingDeadJobs: 11,
   /** A node's proxy passes connections to a task that declares only the variable `PORT`. */

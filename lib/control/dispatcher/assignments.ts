@@ -26,6 +26,7 @@ import { ownVolumesOfTask } from '../../protocol/store/resources/volume/slot-que
 import type { StoreView } from '../../protocol/store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 import { routedPlanOf, withRoutedAddresses } from './routed-plans.js'
+import { SecretFeed } from './secret-feed.js'
 
 /** Returns a secret's plaintext, or undefined if the secret is missing or cannot be decrypted. */
 export type OpenSecret = (id: string) => Uint8Array | undefined
@@ -44,7 +45,7 @@ export class AssignmentFeed {
   readonly #nextCatalogUpdate: () => CatalogUpdate | undefined
   /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
   readonly #sent = new Map<string, DesiredState>()
-  readonly #secrets = new PayloadFeed()
+  readonly #secrets = new SecretFeed()
   readonly #configs = new PayloadFeed()
   /** Each service's `availability.minRunning`, for drivers whose tasks another system may evict. */
   readonly #budgets: () => readonly ServiceBudget[]
@@ -173,9 +174,13 @@ export class AssignmentFeed {
   /** The next pieces of secrets and configs to send, and the ids to drop. Call again until the result is empty. */
   #payloadUpdates(view: StoreView): PayloadUpdates {
     const needed = payloadsNeeded(view, this.#node)
-    const dropSecrets = this.#secrets.dropped(needed.secret)
     const dropConfigs = this.#configs.dropped(needed.config)
-    const secrets = this.#secrets.next(needed.secret, payloadsPerMessageBytes, this.#decryptSecret)
+    const { drop: dropSecrets, pieces: secrets } = this.#secrets.next(
+      view,
+      needed.secret,
+      payloadsPerMessageBytes,
+      this.#decryptSecret,
+    )
     const availableBytes = payloadsPerMessageBytes - sizeOf(secrets)
     const configs = this.#configs.next(needed.config, availableBytes, (id) => view.config(id)?.data).map(copied)
     return {

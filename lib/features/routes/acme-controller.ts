@@ -11,11 +11,13 @@ import {
   type NextRound,
 } from '../../control/manager/controllers/controller.js'
 import { listProblems, type NodeProxies } from '../../control/manager/proxies.js'
+import { supports } from '../../model/capabilities.js'
 import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/traffic/http-route.js'
 import type { Op } from '../../protocol/store/command.js'
 import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
 import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/resources/service/http-routes.js'
+import { acmeDirectoryLabel } from '../../protocol/store/resources/service/mounted-certificates.js'
 import { type ServedRoute, servedRoutes } from '../../protocol/store/resources/service/served-routes.js'
 import { evaluateChallenge } from './acme-challenge.js'
 import { type FinalizedOrder, newKey, type OrderDeps, orderCertificate } from './acme-order.js'
@@ -60,7 +62,6 @@ const pollMs = 1_000
 /** With the backoff, this many attempts take almost two hours. The certificate then counts as lost. */
 const fetchAttempts = 6
 const quotaPollMs = 60_000
-const directoryLabel = 'skein.acme-directory'
 
 /**
  * Orders and renews the TLS certificates of routes through ACME, and stores them as secrets. Only the leader runs it, so each
@@ -149,7 +150,7 @@ export class AcmeController {
     const { store, acme, clock, logger } = this.#deps
     if (acme === undefined || this.#checked.has(host)) return
     this.#checked.add(host)
-    const issuer = store.view().secretByName(acmeSecretName(host))?.labels[directoryLabel]
+    const issuer = store.view().secretByName(acmeSecretName(host))?.labels[acmeDirectoryLabel]
     if (!issuer || issuer === acme.directory || this.#dueMs(host) <= clock.wallMs()) return
     logger.warn(
       {},
@@ -313,14 +314,19 @@ export class AcmeController {
 
   async #write(subject: string, pem: string): Promise<void> {
     const { store, random, seal, acme } = this.#deps
-    const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [directoryLabel]: acme?.directory ?? '' }]
+    const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [acmeDirectoryLabel]: acme?.directory ?? '' }]
     const old = store.view().secretByName(name)
     const routes: readonly ServedRoute[] = [...allRoutes(store.view()), ...servedRoutes(store.view())]
     const users = new Set(
       routes.flatMap(({ host, certificate, service }) => ([host, certificate?.host].includes(subject) ? service.id : [])),
     )
-    const ops: Op[] = old === undefined ? [] : [{ op: 'secret.remove', id: old.id }]
-    ops.push({ op: 'secret.create', id, name, labels, sealed: seal(id, Buffer.from(pem)) })
+    const ops: Op[] = []
+    if (old !== undefined && supports(store.view().cluster, 'mountedCertificates')) {
+      ops.push({ op: 'secret.renew', id: old.id, labels, sealed: seal(old.id, Buffer.from(pem)) })
+    } else {
+      if (old !== undefined) ops.push({ op: 'secret.remove', id: old.id })
+      ops.push({ op: 'secret.create', id, name, labels, sealed: seal(id, Buffer.from(pem)) })
+    }
     for (const user of users) ops.push({ op: 'service.certified', id: user })
     if (this.#interimHosts().has(subject)) ops.push({ op: 'routes.certified', host: subject })
     await store.submit(ops, { by: 'acme', signal: this.loop.signal })

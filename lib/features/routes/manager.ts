@@ -7,6 +7,7 @@ import { certificateHandlers } from './certificate-handlers.js'
 import { certificateWatch } from './certificate-watch.js'
 import { certificateDeps, rejectBadCertificates } from './certificates.js'
 import { routeHandlers } from './handlers.js'
+import { certificateRestarts, rejectForeignCertificates } from './mounted-certificates.js'
 import { routeProblems } from './problems.js'
 import { evaluateRouteCertificates } from './route-certificates.js'
 import { rejectBadUsers } from './users.js'
@@ -28,6 +29,7 @@ export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
     controllers: [
       ({ replan }) => canaries.hold(new CanaryWatch({ ...deps, replan })).loop,
       () => watch.hold(certificateWatch(deps, evaluateCertificates)),
+      () => certificateRestarts(deps, deps.readSecret),
       () => acme.hold(new AcmeController({ ...deps, ...secrets, failed: () => watch.peek()?.wake() })).loop,
     ],
     problems: routeProblems,
@@ -37,6 +39,7 @@ export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
       trafficOf: (service: string) => canaries.peek()?.trafficOf(service),
     },
     checkSpec({ service, spec, context }) {
+      rejectForeignCertificates(deps.store.view(), spec, context.namespace)
       if (spec.routes === undefined) return
       rejectBadCertificates(certificateDeps(deps), service, spec, context.namespace)
       rejectBadUsers(certificateDeps(deps), spec.routes, context.namespace)

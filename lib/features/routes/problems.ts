@@ -7,11 +7,12 @@ import type { FoundProblem, ProblemContext } from '../../control/manager/problem
 import { closedBecause, headOf, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
+import { findMountProblems } from './mounted-certificates.js'
 import { endOfUntrustedProxy, findUntrustedProxies } from './proxy-problems.js'
 import { endOfSwitch, findSwitches } from './switch-problems.js'
 
 export const routeProblems = {
-  finders: [findCertificates, findSwitches, findUntrustedProxies],
+  finders: [findCertificates, findMountProblems, findSwitches, findUntrustedProxies],
   endings: { certificate: endOfCertificate, switch: endOfSwitch, proxy: endOfUntrustedProxy },
 }
 
@@ -39,8 +40,13 @@ function* findCertificates({ view, certificates }: ProblemContext): Generator<Fo
  * Decides how a problem that is no longer detected has ended. Recovery requires a valid certificate, because a new leader does
  * not know that the last order failed.
  */
-function endOfCertificate({ certificates, wallMs }: ProblemContext, subject: string): ProblemOutcome {
-  const [, host] = headOf(subject)
+function endOfCertificate({ view, certificates, wallMs }: ProblemContext, subject: string): ProblemOutcome {
+  const [use, host] = headOf(subject)
+  // The subject of a mounted certificate names the service instead of the host.
+  if (use === 'mounted') {
+    const service = view.service(host)
+    return service === undefined || service.stopped ? closedBecause('the service was stopped or removed') : recovered
+  }
   const certificate = certificates.find((each) => each.host === host)
   if (certificate === undefined) return closedBecause('no route uses it any more')
   const { state, source, pem } = certificate

@@ -2,7 +2,6 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
-import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../model/spec/service.js'
 import { promisesOf } from '../../model/spec/spec-promises.js'
 import { withServiceValues } from '../../model/tasks/task-templates.js'
@@ -12,7 +11,7 @@ import { podGapsOf } from '../../runtime/drivers/kubernetes/pod-gaps.js'
 import { plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { addAutoscaler, addBudget } from './autoscale.js'
 import { ExportDraft, type ExportedService } from './draft.js'
-import { specGapsOf } from './field-mapping.js'
+import { resolveForExport, specGapsOf } from './field-mapping.js'
 import { imagesOf } from './images.js'
 import { addIngress } from './ingress.js'
 import type { ExportInput, StackExport } from './input.js'
@@ -87,7 +86,7 @@ function appsOf(draft: ExportDraft): readonly ExportedService[] {
     specs.toSorted((a, b) => isValid(b) - isValid(a)).map((spec) => [spec, draft.take('Service', draft.short(spec.name))]),
   )
   return specs.map((spec) => {
-    const resolved = withTargets(resolveServiceSpec(spec).resolved)
+    const resolved = withTargets(resolveForExport(spec))
     const { mode, restart, ports, task } = resolved
     const serves = ports ?? task.health ?? task.ready ?? spec.autoscale ?? exposed?.get(spec.name)?.[0]
     const isJob = mode.job !== undefined || (restart.when === 'none' && !mode.isGlobal && serves === undefined)

@@ -7,6 +7,7 @@
  */
 
 import type { Mount } from '../../model/data/mount.js'
+import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/spec/service.js'
 import type { Route } from '../../model/traffic/http-route.js'
 import { type FieldMapping, gapsIn, leftOut, type UnmappedSetting } from '../../runtime/drivers/kubernetes/field-mapping.js'
@@ -48,7 +49,8 @@ const mounts: FieldMapping<Mount> = {
     ),
 }
 
-const task: FieldMapping<Pick<TaskTemplate, LeftToCaller>> = {
+const task: FieldMapping<Pick<TaskTemplate, LeftToCaller | 'certificates'>> = {
+  certificates: 'no certificate is mounted; let cert-manager issue one, and mount its Secret',
   mounts,
   health: { ...probe, disabled: true, startPeriodMs: true, startIntervalMs: true, reportOnly: true },
   ready: probe,
@@ -162,6 +164,11 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
   },
   rollback: 'kubectl rollout undo follows the strategy of updates',
   availability: { minRunning: true },
+}
+
+/** Leaves out the certificates, which would otherwise count as secrets that the user must create. */
+export function resolveForExport({ task: { certificates: _certificates, ...task }, ...rest }: ServiceSpec) {
+  return resolveServiceSpec({ ...rest, task }).resolved
 }
 
 export function specGapsOf(inputSpec: ServiceSpec): readonly UnmappedSetting[] {

@@ -1,11 +1,11 @@
 /** Exports jobs and pre-deploy commands as Kubernetes Jobs, and scheduled jobs as CronJobs. */
 
 import { oneOffSpec } from '../../model/spec/one-off.js'
-import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import { specFields } from '../../model/spec/spec-fields.js'
 import { plainName, toKubernetesSeconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { StringMap } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportDraft, ExportedService, KubeKind } from './draft.js'
+import { resolveForExport } from './field-mapping.js'
 import { annotationsFrom } from './labels.js'
 import { digestOf } from './payloads.js'
 import { type ExportParts, podTemplateOf } from './pod-template.js'
@@ -64,7 +64,7 @@ export function addPreDeploy(parts: ExportParts, owner: ExportedService): void {
   const { preDeploy } = owner.spec
   if (preDeploy === undefined) return
   const { command, env, timeoutMs = specFields.preDeploy.fields.timeoutMs.default } = preDeploy
-  const { resolved } = resolveServiceSpec(oneOffSpec({ id: owner.spec.name, spec: owner.spec }, command, env))
+  const resolved = resolveForExport(oneOffSpec({ id: owner.spec.name, spec: owner.spec }, command, env))
   const app = { ...owner, name: `${plainName(owner.name, 43)}-pre-deploy`, resolved, isJob: true }
   const spec = {
     backoffLimit: defaultBackoffLimit,

@@ -8,6 +8,8 @@ export const sealingBytesMax = 64
 export interface Secret extends PayloadHead {
   /** Ciphertext, bound to this id and cluster. */
   readonly sealed: Uint8Array
+  /** When an ACME renewal last replaced the value. No other secret's value ever changes. */
+  readonly renewedAtMs?: number
 }
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */

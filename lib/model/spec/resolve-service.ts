@@ -8,6 +8,7 @@ import { abilitiesOf, driverOf, isContainer } from '../nodes/driver-abilities.js
 import { inNamespace } from '../tenants/namespace.js'
 import type { Scoped } from '../tenants/scope.js'
 import { secretsOfRoutes } from '../traffic/http-route.js'
+import { certificateFileName, certificateRefId } from '../traffic/mounted-certificate.js'
 import { defaultNetwork, type NetworkRef } from '../traffic/network.js'
 import { resolvePorts } from '../traffic/resolve-ports.js'
 import { resolveRoutes } from '../traffic/resolve-routes.js'
@@ -26,7 +27,7 @@ import { rejectContradictoryRollout, rejectImpossibleCanary } from './checks/che
 import { parseConstraints, parseSpread } from './constraints.js'
 import { checkMode, jobRestart, resolveMode } from './resolve-mode.js'
 import { cpuNanosOf } from './resources.js'
-import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec, TaskTemplate } from './service.js'
+import type { CertificateUse, ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec, TaskTemplate } from './service.js'
 import { schemaOf, withDefaults } from './spec-field.js'
 import { specFields } from './spec-fields.js'
 import { fileName, filePath, labelsSchema, nameSchema, proxyLabelsSchema } from './spec-values.js'
@@ -101,11 +102,12 @@ function checkSpec(value: unknown): ServiceSpec {
 
 /** A secret's target may be a path only in a container, which has its own file system. Otherwise it must be a file name. */
 function checkSecretTargets({ task }: ServiceSpec): void {
-  for (const [index, use] of (task.secrets ?? []).entries()) {
-    if (typeof use === 'string' || use.target === undefined) continue
-    const schema = isContainer(task) ? filePath : fileName
-    checkSchema(schema, use.target, `task.secrets[${index}].target`)
-  }
+  for (const field of ['secrets', 'certificates'] as const)
+    for (const [index, use] of (task[field] ?? []).entries()) {
+      if (typeof use === 'string' || use.target === undefined) continue
+      const schema = isContainer(task) ? filePath : fileName
+      checkSchema(schema, use.target, `task.${field}[${index}].target`)
+    }
 }
 
 /** Names of services. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -120,7 +122,7 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | und
     ...(Object.fromEntries(Object.entries(spec).filter(([key]) => copiedFields.has(key))) as Pick<ServiceSpec, 'drainMs'>),
     name,
     labels,
-    task: { ...resolveTask(task, idOf), ...scopeFields(idOf, namespace) },
+    task: { ...resolveTask(task, idOf, namespace), ...scopeFields(idOf, namespace) },
     // The store replaces the count of an existing service by its present count.
     mode: spec.autoscale === undefined ? resolveMode(mode) : { replicas: minReplicasAwake(spec) },
     placement: withDefaults(specFields.placement.fields, placement),
@@ -135,9 +137,18 @@ function scopeFields(idOf: IdFinder, namespace: string | undefined): Scoped | un
 }
 
 /** A field that is not named here reaches the worker as it was given. */
-function resolveTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task'] {
+function resolveTask(task: TaskTemplate, idOf: IdFinder, namespace: string | undefined): ResolvedServiceSpec['task'] {
   const rows = specFields.task.fields
-  const { localImage, mounts = [], resources, secrets = [], configs = [], networks = [], ...rest } = withDefaults(rows, task)
+  const {
+    localImage,
+    mounts = [],
+    resources,
+    secrets = [],
+    certificates = [],
+    configs = [],
+    networks = [],
+    ...rest
+  } = withDefaults(rows, task)
   const { cpus: reservedCpus, ...reserve } = withDefaults(rows.resources.fields.reserve.fields, resources?.reserve ?? {})
   const { cpus, ...limit } = withDefaults(rows.resources.fields.limit.fields, resources?.limit ?? {})
   return {
@@ -149,13 +160,28 @@ function resolveTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['t
     ...(isContainer(task) && task.stopSignal === undefined && { usesImageStopSignal: true }),
     reserve: { cpuNanos: cpuNanosOf(reservedCpus), ...reserve },
     limit: { cpuNanos: cpus === undefined ? undefined : cpuNanosOf(cpus), ...limit },
-    secrets: payloadRefs('secret', secrets.map(useOf), idOf),
+    secrets: payloadRefs(
+      'secret',
+      [...secrets.map(useOf), ...certificates.map((use, at) => certificateUseOf(use, at, namespace))],
+      idOf,
+    ),
     configs: payloadRefs('config', configs.map(useOf), idOf),
     networks: networkRefs(networks, idOf),
   }
 }
 
-type PayloadUse = FileAccess & { readonly name: string; readonly target?: string }
+/** A certificate brings its `id`, and its `path` in the spec. */
+type PayloadUse = FileAccess & { readonly name: string; readonly target?: string; readonly id?: string; readonly path?: string }
+
+function certificateUseOf(input: string | CertificateUse, index: number, namespace: string | undefined): PayloadUse {
+  const { host, ...file } = typeof input === 'string' ? { host: input } : input
+  return {
+    ...file,
+    name: certificateFileName(host),
+    id: certificateRefId({ namespace, host }),
+    path: `task.certificates[${index}]`,
+  }
+}
 
 function useOf(input: string | SecretUse | ConfigUse): PayloadUse {
   if (typeof input === 'string') return { name: input }
@@ -165,17 +191,17 @@ function useOf(input: string | SecretUse | ConfigUse): PayloadUse {
 
 function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFinder): readonly PayloadRef[] {
   const taken = new Set<string>()
-  return uses.map(({ name, target: input = name, ...access }, index) => {
+  return uses.map(({ name, id, path, target: input = name, ...access }, index) => {
     const target = input.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
     const conflicting = [...taken].find(
       (each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`),
     )
     if (conflicting !== undefined) {
       const message = `another ${kind} is found under ${conflicting} already; give this one a target of its own`
-      throw invalidSpecError(`task.${kind}s[${index}]`, message, target)
+      throw invalidSpecError(path ?? `task.${kind}s[${index}]`, message, target)
     }
     taken.add(target)
-    return { id: idOf(kind, name), target, ...access }
+    return { id: id ?? idOf(kind, name), target, ...access }
   })
 }
 

@@ -9,7 +9,7 @@ import type { MetadataTable } from './spec-field.js'
 import { specFields } from './spec-fields.js'
 import { fileAccessFields } from './task-fields.js'
 
-const { resources, secrets, configs, ...task } = specFields.task.fields
+const { resources, secrets, certificates: _certificates, configs, ...task } = specFields.task.fields
 const { cpus: _reserved, ...reserve } = resources.fields.reserve.fields
 const { cpus: _limited, ...limit } = resources.fields.limit.fields
 const levelOne = { level: 1, change: 'replace' } as const

@@ -75,6 +75,11 @@ export interface TaskTemplate {
   readonly selfFenceAfterMs?: number
   /** Secrets that the tasks may read, each as a name or with a target file name. At most 64. */
   readonly secrets?: readonly (string | SecretUse)[]
+  /**
+   * The ACME certificates of routes that the tasks receive beside their secrets, each as a route's host or with a target file
+   * name. A file holds the chain and the private key as PEM. Each renewal restarts the service. At most 16.
+   */
+  readonly certificates?: readonly (string | CertificateUse)[]
   /** Configs that the tasks receive, each as a name or with a target path. At most 64. */
   readonly configs?: readonly (string | ConfigUse)[]
   /** Names of the networks that the tasks join. At most 16. Default: only the network `default`. */
@@ -112,6 +117,14 @@ export interface SecretUse extends FileAccess {
   /** The secret's name. */
   readonly secret: string
   /** The file name or map key under which a task finds the secret; in a container also a path. Default: the secret's name. */
+  readonly target?: string
+}
+
+/** Gives a task the ACME certificate of a route as a file. */
+export interface CertificateUse extends FileAccess {
+  /** The `host` of a route with `tls: 'acme'`. The service's namespace must own every name in the certificate. */
+  readonly host: string
+  /** The file's name among the task's secrets; in a container also a path. Default: `HOST.pem`, with `_` in place of `*`. */
   readonly target?: string
 }
 
@@ -248,7 +261,10 @@ export interface ResolvedServiceSpec {
 
 /** A task template as a driver gets it. Fields that are not listed here are those of the template. */
 export interface ResolvedTask
-  extends Omit<TaskTemplate, 'workingDir' | 'selfFenceAfterMs' | 'resources' | 'secrets' | 'configs' | 'networks'> {
+  extends Omit<
+    TaskTemplate,
+    'workingDir' | 'selfFenceAfterMs' | 'resources' | 'secrets' | 'certificates' | 'configs' | 'networks'
+  > {
   /** The service's namespace. Absent in `default`. */
   readonly namespace?: string
   /** Tells the namespace from an earlier or later one of the same name. Absent in `default`. */
@@ -277,7 +293,7 @@ export interface ResolvedTask
   readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
   /** The spec's `task.options`: settings that only the driver interprets. */
   readonly options: unknown
-  /** The secrets that the task may read. `Assigned.secrets` has their values. */
+  /** The secrets and certificates that the task may read. `Assigned.secrets` has their values. */
   readonly secrets: readonly PayloadRef[]
   /** The configs that the task receives. `Assigned.configs` has their data. */
   readonly configs: readonly PayloadRef[]

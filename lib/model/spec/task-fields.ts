@@ -6,6 +6,7 @@
  * namespace needs, and an entry of `rules` decides by the value.
  * - `fields`: the rows of a nested object. A `schema` function wraps that object's schema.
  */
+import { levelFor } from '../capabilities.js'
 import { blobDigestForm, expectedBlobDigest } from '../data/blob.js'
 import { copyForm } from '../data/files.js'
 import {
@@ -18,6 +19,7 @@ import {
 } from '../data/mount.js'
 import { type FileAccess, payloadNameSchema } from '../data/payload.js'
 import { genericNeedsSchema } from '../nodes/generic.js'
+import { grantedHostForm } from '../tenants/grants.js'
 import { tenantRules as rules } from '../tenants/tenant-rules.js'
 import { networkNamesSchema } from '../traffic/network.js'
 import { anything, flag, integerInRange, listOf, oneOf, openObject, type Schema, text, textOr } from '../validate.js'
@@ -228,6 +230,8 @@ export const fileAccessFields = {
   mode: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 0o777, 'permission bits such as 0o440') },
 } as const satisfies SpecFieldTable<FileAccess>
 
+const certifiedHost = text(grantedHostForm, 'the host of a route, such as mail.example.com or *.example.com')
+
 const reserve = {
   cpus: { level: 1, change: 'replace', tenant: true, schema: cpus, default: 0 },
   memoryBytes: { level: 1, change: 'replace', tenant: true, schema: bytesFrom(0), default: 0 },
@@ -301,6 +305,17 @@ export const taskFields = {
     fields: {
       secret: { level: 1, change: 'replace', tenant: true, isRequired: true, schema: payloadNameSchema },
       // Validated later, because the valid targets depend on the kind of task.
+      target: { level: 1, change: 'replace', tenant: true, schema: anything() },
+      ...fileAccessFields,
+    },
+  },
+  certificates: {
+    level: levelFor('mountedCertificates'),
+    change: 'replace',
+    tenant: true,
+    schema: (use: Schema) => listOf(textOr(certifiedHost, use), 16, 'certificates, each a host or { host, target }'),
+    fields: {
+      host: { level: 1, change: 'replace', tenant: true, isRequired: true, schema: certifiedHost },
       target: { level: 1, change: 'replace', tenant: true, schema: anything() },
       ...fileAccessFields,
     },

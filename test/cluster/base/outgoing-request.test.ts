@@ -9,7 +9,8 @@ import { freePort } from '../../support/ports.js'
 import { serve } from '../frontends/adapters/support.js'
 
 const get = { method: 'GET', stallMs: 60_000 }
-for (const name of ['http_proxy', 'https_proxy', 'no_proxy']) for (const each of [name, name.toUpperCase()]) delete process.env[each]
+for (const name of ['http_proxy', 'https_proxy', 'no_proxy'])
+  for (const each of [name, name.toUpperCase()]) delete process.env[each]
 
 await t.test('the failures of several addresses have a message and a code', async (t) => {
   const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }))

@@ -71,7 +71,10 @@ export function isTransientS3Error(status: number, { code, message }: Pick<S3Err
   if (status >= 500) return ![501, 505, 507].includes(status)
   // An upload that was cut short is InvalidRequest to Backblaze B2, and ClientDisconnect to Cloudflare R2.
   if (code === 'InvalidRequest') return /body was too small/i.test(message)
-  return [307, 408, 429].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody|BadDigest|ClientDisconnect)$/.test(code)
+  return (
+    [307, 408, 429].includes(status) ||
+    /^(?:RequestTimeout|OperationAborted|IncompleteBody|BadDigest|ClientDisconnect)$/.test(code)
+  )
 }
 
 /** @param explanation The server's own message, without credentials and without the bucket's name. */

@@ -61,7 +61,10 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
     }).sign()
     const length = method === 'PUT' && { 'content-length': sumBy(parts, (part) => part.length) }
     const headers = { ...Object.fromEntries(signed.headers), ...length }
-    return await readResponse(await sendOutgoing(signed.url, { method, headers, body: parts, stallMs: limits.stallMs, signal }), into)
+    return await readResponse(
+      await sendOutgoing(signed.url, { method, headers, body: parts, stallMs: limits.stallMs, signal }),
+      into,
+    )
   }
 
   /**

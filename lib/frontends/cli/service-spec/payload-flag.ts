@@ -1,6 +1,6 @@
-/** Parses `--secret` and `--config` into a source name and the settings of its file. */
+/** Parses `--secret`, `--config` and `--certificate` into a source name and the settings of its file. */
 import { SkeinError } from '../../../base/errors.js'
-import type { ConfigUse, SecretUse } from '../../../model/spec/service.js'
+import type { CertificateUse, ConfigUse, SecretUse } from '../../../model/spec/service.js'
 import { count, fileMode } from '../flags.js'
 
 type File = Omit<SecretUse, 'secret'>
@@ -13,6 +13,11 @@ export function secretUse(flag: string): string | SecretUse {
 export function configUse(flag: string): string | ConfigUse {
   const [config, file] = nameAndFile('config', flag)
   return Object.keys(file).length === 0 ? config : { config, ...file }
+}
+
+export function certificateUse(flag: string): string | CertificateUse {
+  const [host, file] = nameAndFile('certificate', flag)
+  return Object.keys(file).length === 0 ? host : { host, ...file }
 }
 
 /**
@@ -36,7 +41,7 @@ export function forProcess<Use extends SecretUse | ConfigUse>(use: string | Use)
   return use.target === undefined ? name : (rest as Use)
 }
 
-function nameAndFile(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
+function nameAndFile(option: keyof typeof fileModes, flag: string): readonly [name: string, file: File] {
   if (longForm.test(flag)) return readLongForm(option, flag)
   const equals = flag.indexOf('=')
   return equals < 0 ? [flag, {}] : [flag.slice(0, equals), { target: flag.slice(equals + 1) }]
@@ -44,10 +49,10 @@ function nameAndFile(option: 'secret' | 'config', flag: string): readonly [name:
 
 /** Docker's long syntax: `source=NAME,target=PATH`. */
 const longForm = /^(?:source|src|target|uid|gid|mode)=/
-const fileModes = { secret: '0400', config: '0444' } as const
+const fileModes = { secret: '0400', certificate: '0400', config: '0444' } as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-function readLongForm(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
+function readLongForm(option: keyof typeof fileModes, flag: string): readonly [name: string, file: File] {
   const invalid = (reason: string): SkeinError => rejection(option, flag, reason)
   let source: string | undefined
   let file: File = {}

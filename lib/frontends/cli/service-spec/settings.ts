@@ -10,11 +10,11 @@
 
 import { resolve } from 'node:path'
 import { resolveOnNode } from '../../../base/paths.js'
-import type { ConfigUse, SecretUse } from '../../../model/spec/service.js'
+import type { CertificateUse, ConfigUse, SecretUse } from '../../../model/spec/service.js'
 import { integer, pairOf, spreadOf } from '../flags.js'
 import { autoscaleSettings } from './autoscale-settings.js'
 import { containerSettings, portSetting, routeSetting } from './container-settings.js'
-import { configUse, secretUse } from './payload-flag.js'
+import { certificateUse, configUse, secretUse } from './payload-flag.js'
 import { placementSettings } from './placement-settings.js'
 import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
 import {
@@ -72,6 +72,16 @@ export const specSettings: readonly SpecSetting[] = [
     parse: secretUse,
     nameOf: (item) => (typeof item === 'string' ? item : (item as SecretUse).secret),
     show: (item) => (typeof item === 'string' ? item : useText((item as SecretUse).secret, item as SecretUse)),
+  },
+  {
+    kind: 'list',
+    flag: 'certificate',
+    placeholder: '<host[=target]>',
+    description: "a route's ACME certificate to expose to tasks as a secret file; also source=HOST,target=FILE",
+    path: ['task', 'certificates'],
+    parse: certificateUse,
+    nameOf: (item) => (typeof item === 'string' ? item : (item as CertificateUse).host),
+    show: (item) => (typeof item === 'string' ? item : useText((item as CertificateUse).host, item as CertificateUse)),
   },
   {
     kind: 'list',
@@ -323,7 +333,7 @@ function constraintText(text: string): string {
   return text.trim().replace(/\s*(==|!=)\s*/, '$1')
 }
 
-function useText(name: string, { target = name, uid, gid, mode }: SecretUse | ConfigUse): string {
+function useText(name: string, { target = name, uid, gid, mode }: Omit<SecretUse, 'secret'>): string {
   const access = Object.entries({ uid, gid, mode: mode?.toString(8) }).filter(([, value]) => value !== undefined)
   return [target === name ? name : `${name}=${target}`, ...access.map((pair) => pair.join('='))].join(',')
 }

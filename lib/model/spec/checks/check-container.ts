@@ -33,7 +33,7 @@ export function checkContainerTask(task: TaskTemplate): void {
 /** The key paths of the container-only settings that the task uses, including the owner and mode of secret and config files. */
 function* containerPaths(task: TaskTemplate): Generator<string> {
   if (task.container !== undefined) yield 'task.container'
-  for (const kind of ['secrets', 'configs'] as const) {
+  for (const kind of ['secrets', 'certificates', 'configs'] as const) {
     for (const [index, use] of (task[kind] ?? []).entries()) {
       const key = typeof use === 'string' ? undefined : Object.keys(fileAccessFields).find((key) => key in use)
       if (key !== undefined) yield `task.${kind}[${index}].${key}`

@@ -8,17 +8,29 @@ import { serve } from '../../frontends/adapters/support.js'
 
 /** `failures` has the statuses with which the next requests for a path fail. */
 async function start(t: Test, failures: Record<string, number[]>) {
-  const state = { issued: 0, agents: new Set<unknown>(), waits: [] as unknown[], unfetched: undefined as FinalizedOrder | undefined }
+  const state = {
+    issued: 0,
+    agents: new Set<unknown>(),
+    waits: [] as unknown[],
+    unfetched: undefined as FinalizedOrder | undefined,
+  }
   const { url } = await serve(t, ({ url: path = '', headers }, response) => {
     state.agents.add(headers['user-agent']?.split('/')[0])
     if (path === '/finalize') state.issued++
     const failure = failures[path]?.shift()
-    const order = { status: state.issued ? 'valid' : 'ready', authorizations: [], finalize: `${url}/finalize`, certificate: `${url}/cert` }
+    const order = {
+      status: state.issued ? 'valid' : 'ready',
+      authorizations: [],
+      finalize: `${url}/finalize`,
+      certificate: `${url}/cert`,
+    }
     const directory = { newNonce: `${url}/nonce`, newAccount: `${url}/account`, newOrder: `${url}/new` }
     const location = { '/moved': '/directory', '/account': `${url}/account` }[path] ?? `${url}/order`
     const status = failure ?? { '/moved': 302, '/new': 201 }[path] ?? 200
     response.writeHead(status, { 'replay-nonce': 'n', 'retry-after': '7', location })
-    response.end(path === '/cert' && !failure ? 'CHAIN' : JSON.stringify(failure ? { detail: 'not now' } : { ...directory, ...order }))
+    response.end(
+      path === '/cert' && !failure ? 'CHAIN' : JSON.stringify(failure ? { detail: 'not now' } : { ...directory, ...order }),
+    )
   })
   const order = () =>
     orderCertificate('shop.test', {
@@ -48,7 +60,9 @@ t.test('a host has a placeholder certificate only while its challenge is pending
   let nowMs = 0
   const challenges = new AcmeChallenges({ now: () => nowMs })
   challenges.set('shop.test', 'token', 'answer')
-  const server = createServer({ SNICallback: (host, done) => done(null, challenges.placeholderFor(host)) }, (socket) => socket.end())
+  const server = createServer({ SNICallback: (host, done) => done(null, challenges.placeholderFor(host)) }, (socket) =>
+    socket.end(),
+  )
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close())
   const { port } = server.address() as { port: number }

@@ -10,7 +10,10 @@ t.setTimeout(120_000)
 t.test('a mounted dashboard follows the app’s login', { skip: noBrowser, timeout: 120_000 }, async (t) => {
   const seen = new Set<unknown>()
   const app = express()
-    .get('/login', (_request, response) => void response.cookie('user', 'ada').send('<script>localStorage.token = "own"</script>'))
+    .get(
+      '/login',
+      (_request, response) => void response.cookie('user', 'ada').send('<script>localStorage.token = "own"</script>'),
+    )
     .get('/favicon.ico', (_request, response) => void response.end())
     .use((request, response, next) => {
       seen.add(request.headers.authorization)

@@ -14,7 +14,11 @@ t.test('loopback and what NO_PROXY lists are reached directly', async (t) => {
     ['*', 'a.test 10.0.0.1', ''],
     ['Corp.test, .b.test *.c.test', 'corp.test s3.corp.test. b.test x.b.test x.c.test', 'notcorp.test corp.test.example'],
     ['a.test:9000,b.test:443', 'a.test:9000 b.test', 'a.test b.test:9000'],
-    ['10.0.0.0/8,192.0.2.1,fd00::/8,[2001:db8::1]:5000', '10.9.8.7 192.0.2.1 [fd12::1] [2001:db8::1]:5000', '11.0.0.1 [2001:db8::1]'],
+    [
+      '10.0.0.0/8,192.0.2.1,fd00::/8,[2001:db8::1]:5000',
+      '10.9.8.7 192.0.2.1 [fd12::1] [2001:db8::1]:5000',
+      '11.0.0.1 [2001:db8::1]',
+    ],
     ['10.0.0.0/99,/,0.1,,', '', '10.0.0.1 a.test'],
   ] as const)
     for (const host of `${direct} ${proxied}`.split(' ').filter(Boolean)) {

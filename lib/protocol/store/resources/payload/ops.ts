@@ -5,6 +5,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, optional, record, string } from '../../../../base/wire/decode.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../../model/data/payload.js'
 import { checkSealed } from '../../../../model/data/secret.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -32,6 +33,14 @@ export const payloadOps = {
     const was = draft.tables.secret(id) ?? throwNotFound('secret', id)
     draft.write({ kind: 'secret', key: id, record: relabelled(draft, 'secret', was, labels) })
   }),
+  /** Replaces the value of an ACME certificate's secret. It keeps its id, so that the specs that name it stay valid. */
+  'secret.renew': operation(
+    { level: levelFor('mountedCertificates'), fields: { id: string, labels: record(string), sealed: bytes } },
+    (draft, { id, labels, sealed }) => {
+      const was = relabelled(draft, 'secret', draft.tables.secret(id) ?? throwNotFound('secret', id), labels)
+      draft.write({ kind: 'secret', key: id, record: { ...was, sealed: checkSealed(sealed), renewedAtMs: draft.atMs } })
+    },
+  ),
   /** Refused while a service's spec uses the secret. */
   'secret.remove': operation({ fields: { id: string } }, (draft, { id }) => {
     rejectInUse(draft.tables, 'secret', draft.tables.secret(id) ?? throwNotFound('secret', id))

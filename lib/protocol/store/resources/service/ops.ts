@@ -27,6 +27,7 @@ import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../mode
 import { newestFieldOf } from '../../../../model/spec/spec-level.js'
 import { taskStateRank } from '../../../../model/tasks/task.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
+import { mountedCertificateOf } from '../../../../model/traffic/mounted-certificate.js'
 import type { StoreDraft } from '../../draft.js'
 import { type LevelRequirement, operation } from '../../operation.js'
 import { useBlobs } from '../blob/ops.js'
@@ -201,7 +202,8 @@ function rejectMissing(
       kind,
       ref,
     })
-  for (const { id, target } of secrets) if (tables.secret(id) === undefined) throw missing('secret', target)
+  for (const { id, target } of secrets)
+    if ((tables.secret(id) ?? mountedCertificateOf(id)) === undefined) throw missing('secret', target)
   for (const name of secretsOfRoutes(routes))
     if (tables.secretByName(name, namespace) === undefined) throw missing('secret', name)
   for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)

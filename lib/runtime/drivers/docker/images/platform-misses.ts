@@ -5,7 +5,8 @@
 import { messageOf } from '../../../../base/errors.js'
 
 /** How Docker's two image stores and Podman report it. */
-const noSuchPlatform = /no matching manifest|no match for platform|not match the specified platform|not provide the specified platform|no image found in/
+const noSuchPlatform =
+  /no matching manifest|no match for platform|not match the specified platform|not provide the specified platform|no image found in/
 const missesMax = 1_000
 
 export class PlatformMisses {

@@ -109,7 +109,10 @@ export async function hashManifest(reference: ImageReference, access: RegistryAc
 }
 
 /** The per-platform images of an index. Empty for a single-platform image, and undefined if the request fails. Never rejects. */
-export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly ImageVariant[] | undefined> {
+export async function listVariants(
+  reference: ImageReference,
+  access: RegistryAccess,
+): Promise<readonly ImageVariant[] | undefined> {
   try {
     const { manifests = [] } = await fetchManifest(reference, access)
     return manifests.filter(({ digest }) => digestForm.test(digest))

@@ -40,6 +40,15 @@ export class AcmeChallenges {
 function selfSigned(): SecureContext {
   const keys = keyPairOf(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey)
   const name = { cluster: 'skein', id: 'placeholder' }
-  const der = issueCertificate({ name, keys }, { ...name, role: 'worker' }, keys.publicKey, rootValidity, randomBytes(serialBytes))
-  return createSecureContext({ cert: readCertificate(der).x509.toString(), key: keys.privateKey.export({ type: 'pkcs8', format: 'pem' }) })
+  const der = issueCertificate(
+    { name, keys },
+    { ...name, role: 'worker' },
+    keys.publicKey,
+    rootValidity,
+    randomBytes(serialBytes),
+  )
+  return createSecureContext({
+    cert: readCertificate(der).x509.toString(),
+    key: keys.privateKey.export({ type: 'pkcs8', format: 'pem' }),
+  })
 }

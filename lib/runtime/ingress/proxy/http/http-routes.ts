@@ -168,7 +168,8 @@ export class HttpRoutes implements ProxyPart {
   #listenerFor(scheme: Scheme): DesiredListener {
     this.#front ??= new HttpFrontend({
       counters: this.#context.counters,
-      certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context ?? this.#challenges.placeholderFor(plainHost(host)),
+      certificateFor: (host) =>
+        this.#certifiedEntry(plainHost(host))?.context ?? this.#challenges.placeholderFor(plainHost(host)),
       certificateAt: (local) => this.#certifiedEntry(this.#hostAt(local))?.pem,
       offersHttp2: (host) => this.#offersHttp2(isIP(host) === 0 ? plainHost(host) : this.#hostAt(host)),
       isTrusted: this.#context.isTrusted,

@@ -54,7 +54,11 @@ t.test('a backup succeeds although every request fails once', async (t) => {
     BadDigest: (_, response) => sendS3Error(response, 400, 'BadDigest'),
     'Cloudflare R2': (_, response) => sendS3Error(response, 400, 'ClientDisconnect'),
     'Backblaze B2': (_, response) =>
-      Boolean(response.writeHead(400).end('<Error><Code>InvalidRequest</Code><Message>The request body was too small</Message></Error>')),
+      Boolean(
+        response
+          .writeHead(400)
+          .end('<Error><Code>InvalidRequest</Code><Message>The request body was too small</Message></Error>'),
+      ),
     'a reset': ({ request }) => Boolean(request.socket.resetAndDestroy()),
     'a cut body': (_, response) =>
       Boolean(response.writeHead(200, { 'content-length': 9 }).socket?.end('HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\ncut')),
@@ -202,7 +206,10 @@ t.test('a target is accepted only if it lists what was written', async (t) => {
 })
 
 t.test('the 307 of a new bucket corrects the region', async (t) => {
-  for (const headers of [{ 'x-amz-bucket-region': 'eu-west-1' }, { location: 'https://vault.s3-eu-west-1.amazonaws.com/shop/a' }]) {
+  for (const headers of [
+    { 'x-amz-bucket-region': 'eu-west-1' },
+    { location: 'https://vault.s3-eu-west-1.amazonaws.com/shop/a' },
+  ]) {
     const { server, open } = await start(t)
     server.fault = ({ request }, response) =>
       Boolean((request.headers.authorization?.includes('/eu-west-1/') ? response : response.writeHead(307, headers)).end())

@@ -26,6 +26,7 @@ async function start(t: Test, pullError?: string) {
     if (url.endsWith('/version')) return send(200, { Version: '29.0.0', ApiVersion: '1.47', Os: 'linux', Arch: 'amd64' })
     if (url.endsWith('/info')) return send(200, { RegistryConfig: { InsecureRegistryCIDRs: ['127.0.0.0/8'] } })
     if (url.includes('/distribution/')) return url.includes('/open') ? send(200, { Descriptor: { digest } }) : send(500, {})
+    if (url.includes('/images/json')) return send(200, [])
     if (url.includes('/images/create')) {
       seen.pulls++
       seen.isPulled = pullError === undefined
