@@ -45,7 +45,8 @@ export const foreignText = {
   },
   // Docker, Kubernetes, registries and S3 servers.
   engines: {
-    'features/backup/off-site/s3-responses.ts': 1,
+    'features/backup/leader/stored-target.ts': 1,
+    'features/backup/off-site/s3-responses.ts': 2,
     'model/data/image.ts': 1,
     'runtime/drivers/docker/build/choose-builder.ts': 2,
     'runtime/drivers/docker/container-unit.ts': 1,
@@ -58,6 +59,7 @@ export const foreignText = {
     'runtime/drivers/docker/images/credential-helpers.ts': 1,
     'runtime/drivers/docker/images/image-pull.ts': 2,
     'runtime/drivers/docker/images/image-requests.ts': 7,
+    'runtime/drivers/docker/images/platform-misses.ts': 2,
     'runtime/drivers/docker/images/registry-client.ts': 1,
     'runtime/drivers/docker/network/networks.ts': 1,
     'runtime/drivers/docker/volume-mounts.ts': 1,

@@ -126,7 +126,7 @@ function toLockError(label: string, waitMs: number, responseTimeoutMs: number, e
 function namesLock(error: unknown, label: string): boolean {
   if (isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.detail.subject === label
   if (isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) return error.detail.what === 'claims'
-  if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return error.message.startsWith(`${label}: `)
+  if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return error.detail.option === 'slots'
   return isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')
 }
 

@@ -5,7 +5,7 @@
  */
 import { createHash, sign, X509Certificate } from 'node:crypto'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import * as der from './der.js'
+import * as der from '../../base/wire/der.js'
 import { type CertifiedRole, certifiedRoles } from './identity.js'
 import { checkPublicKey, fingerprint, type KeyPair, pointOf } from './keys.js'
 

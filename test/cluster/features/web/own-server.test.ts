@@ -99,7 +99,7 @@ await t.test('a stream expires, so that the app checks its visitor again', async
     void dashboard.serve({ request, response, fullPath: '', path: '/api/state', body: undefined, access: 'read' })
   })
   const stream = await open(url, ofPage)
-  await clock.advance(streamMs)
+  clock.advance(streamMs)
   t.match(await text(stream), /{"isExpired":true}\n$/)
 })
 

@@ -1,4 +1,5 @@
 /** Tests which certificate a worker gets for its tasks, and when the leader restarts a service for a renewed one. */
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { SecretFeed } from '../../../../lib/control/dispatcher/secret-feed.js'
@@ -83,7 +84,10 @@ t.test('a renewal restarts a service once, but no job and no service in a rollou
     )
   await submit({ op: 'service.update', id: idOf('busy'), spec: { name: 'busy', task: { ...task, command: ['new'] } } })
   const versionsAfter = async (ms: number) => {
-    await clock.advance(ms)
+    for (let step = 0; step < ms / 1_000; step++) {
+      clock.advance(1_000)
+      await setImmediate()
+    }
     return Object.keys(specs).map((name) => store.view().service(idOf(name))?.specVersion)
   }
   t.strictSame(await versionsAfter(1_000), [1, 1, 2])

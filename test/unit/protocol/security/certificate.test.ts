@@ -7,6 +7,7 @@ import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import * as fc from 'fast-check'
 import t from 'tap'
+import * as der from '../../../../lib/base/wire/der.js'
 import {
   digestOf,
   isIssuedBy,
@@ -17,7 +18,6 @@ import {
   serialBytes,
   toPem,
 } from '../../../../lib/protocol/security/certificate.js'
-import * as der from '../../../../lib/protocol/security/der.js'
 import { checkPublicKey, fingerprint, makeKeyPair, signBytes, verifyBytes } from '../../../../lib/protocol/security/keys.js'
 import { needsPrograms } from '../../../support/programs.js'
 

@@ -5,7 +5,7 @@
 
 import { checkPayloadName, type PayloadKind } from '../../../../model/data/payload.js'
 import { checkLabels } from '../../../../model/nodes/check-node.js'
-import type { CertificateUse, ConfigUse, SecretUse } from '../../../../model/spec/service.js'
+import type { ConfigUse, SecretUse } from '../../../../model/spec/service.js'
 import type { Note, Place } from '../../../../model/stacks/note.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
@@ -152,17 +152,3 @@ export function usesOf<Kind extends PayloadKind>(
     return uses[kind]
   }, `a list of ${kind}s`)
 }
-
-/**
- * @composeKeys services.x-skein-certificates
- * - `host`, `target`: These name the route's host, and the file in which the task gets its certificate.
- * - `uid`, `gid`, `mode`: These set the file's owner and permissions. They apply only to containers.
- */
-const readCertificateUse = mapOf({ host: readText, target: readText, uid: readCount, gid: readCount, mode: readFileMode })
-
-export const readCertificates: FieldReader<readonly (string | CertificateUse)[]> = listOf((item, diagnostics) => {
-  if (item.source.kind !== 'map') return readText(item, diagnostics)
-  const { host, ...file } = readCertificateUse(item, diagnostics)
-  if (host === undefined) return recordError(fieldAt(item, 'host'), 'missing; name the host of a route', diagnostics)
-  return { host, ...omitUndefined(file) }
-}, 'a list of hosts')

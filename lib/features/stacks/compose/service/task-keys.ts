@@ -8,8 +8,8 @@ import type { Diagnostics } from '../diagnostics.js'
 import { readDuration, readText, type YamlField } from '../fields.js'
 import { fieldsFrom, type KeyTable, pathsOf, readersOf } from '../key-table.js'
 import type { FieldValues } from '../readers.js'
+import { readCertificates } from './certificates.js'
 import { readReady } from './health.js'
-import { readCertificates } from './payloads.js'
 
 /**
  * @composeKeys services

@@ -1,13 +1,13 @@
 /** The latest ACME challenge of each host (RFC 8555 §8.3), which a node's proxy answers itself. */
-import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { generateKeyPairSync, randomInt, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { Clock } from '../../../../base/clock.js'
-import { issueCertificate, readCertificate, rootValidity, serialBytes } from '../../../../protocol/security/certificate.js'
-import { keyPairOf } from '../../../../protocol/security/keys.js'
+import * as der from '../../../../base/wire/der.js'
 
 const challengePath = '/.well-known/acme-challenge/'
 /** As long as an order may take. */
 const pendingMs = 120_000
+const oids = { ecdsaWithSha256: '1.2.840.10045.4.3.2', commonName: '2.5.4.3' }
 
 export class AcmeChallenges {
   readonly #clock: Pick<Clock, 'now'>
@@ -37,18 +37,14 @@ export class AcmeChallenges {
   }
 }
 
+/** RFC 5280 §4.1, without extensions. It names no host, so no client that verifies certificates accepts it. */
 function selfSigned(): SecureContext {
-  const keys = keyPairOf(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey)
-  const name = { cluster: 'skein', id: 'placeholder' }
-  const der = issueCertificate(
-    { name, keys },
-    { ...name, role: 'worker' },
-    keys.publicKey,
-    rootValidity,
-    randomBytes(serialBytes),
-  )
-  return createSecureContext({
-    cert: readCertificate(der).x509.toString(),
-    key: keys.privateKey.export({ type: 'pkcs8', format: 'pem' }),
-  })
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const algorithm = der.sequence(der.oid(oids.ecdsaWithSha256))
+  const name = der.sequence(der.set(der.sequence(der.oid(oids.commonName), der.utf8String('skein placeholder'))))
+  const validity = der.sequence(der.time(Date.UTC(2020, 0, 1)), der.time(Date.UTC(2120, 0, 1)))
+  const [version3, serial] = [der.explicit(0, der.integer(2)), der.integer(randomInt(1, 2 ** 31))]
+  const body = der.sequence(version3, serial, algorithm, name, validity, name, publicKey.export({ format: 'der', type: 'spki' }))
+  const certificate = new X509Certificate(der.sequence(body, algorithm, der.bitString(sign('sha256', body, privateKey))))
+  return createSecureContext({ cert: certificate.toString(), key: privateKey.export({ type: 'pkcs8', format: 'pem' }) })
 }
