@@ -1,5 +1,5 @@
 import { generateKeyPairSync, randomInt, sign, X509Certificate } from 'node:crypto'
-import * as der from '../../lib/base/wire/der.js'
+import * as der from '../../lib/base/der.js'
 
 const oids = {
   organization: '2.5.4.10',

@@ -4,8 +4,8 @@
  * Source: RFC 5280; ECDSA with SHA-256 after RFC 5758 §3.2.
  */
 import { createHash, sign, X509Certificate } from 'node:crypto'
+import * as der from '../../base/der.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import * as der from '../../base/wire/der.js'
 import { type CertifiedRole, certifiedRoles } from './identity.js'
 import { checkPublicKey, fingerprint, type KeyPair, pointOf } from './keys.js'
 

@@ -7,7 +7,7 @@ import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import * as fc from 'fast-check'
 import t from 'tap'
-import * as der from '../../../../lib/base/wire/der.js'
+import * as der from '../../../../lib/base/der.js'
 import {
   digestOf,
   isIssuedBy,

@@ -2,7 +2,7 @@
 import { generateKeyPairSync, randomInt, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { Clock } from '../../../../base/clock.js'
-import * as der from '../../../../base/wire/der.js'
+import * as der from '../../../../base/der.js'
 
 const challengePath = '/.well-known/acme-challenge/'
 /** As long as an order may take. */

@@ -48,7 +48,8 @@ export async function startSubjects(t: Test, root: string, logger: Logger): Prom
   )
   const files = Object.values(exports).flatMap((target) => target.default ?? [])
   const modules = await Promise.all(files.map((file) => import(pathToFileURL(join(root, file)).href)))
-  const skein = Object.assign({}, ...modules)
+  // Of two functions with one name, the first is tested: the store for Express has every option of that for Fastify.
+  const skein = Object.assign({}, ...modules.toReversed())
 
   const dir = freshDir(t)
   const functions = { web: ({ signal }: { signal: AbortSignal }) => once(signal, 'abort').then(noop), done: noop }

@@ -3,7 +3,7 @@
  * here.
  * Source: ITU-T X.690 §8, §10 and §11.
  */
-import { assert } from '../assert.js'
+import { assert } from './assert.js'
 
 const tags = {
   boolean: 0x01,
