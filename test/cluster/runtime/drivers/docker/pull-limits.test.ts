@@ -32,7 +32,7 @@ async function start(t: Test, pullError?: string) {
       seen.isPulled = pullError === undefined
       return pullError === undefined ? send(200, { status: 'done' }) : send(404, { message: pullError })
     }
-    send(seen.isPulled ? 200 : 404, { Id: digest, Os: 'linux', Architecture: 'arm64', RepoTags: [] })
+    return send(seen.isPulled ? 200 : 404, { Id: digest, Os: 'linux', Architecture: 'arm64', RepoTags: [] })
   }).listen(socket)
   await once(server, 'listening')
   const engine = new Engine(socket)
