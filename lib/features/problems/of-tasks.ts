@@ -24,7 +24,7 @@ import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
-import { hasReason, taskFailureText, taskText } from '../../model/tasks/task-status.js'
+import { hasReason, isFrozen, taskFailureText, taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
@@ -77,7 +77,9 @@ export function tasksProblem(
   }
   const order = ({ kind, isOnTrial }: SlotProblem): number =>
     isOnTrial ? slotProblemKinds.length : slotProblemKinds.indexOf(kind)
-  const worst = slotProblems.sort((a, b) => order(a) - order(b)).find(counts)
+  // skein has paused this task and cannot resume it, so even a service with other replicas needs an operator now.
+  const frozen = slotProblems.find(({ kind, task }) => kind === 'unhealthy' && isFrozen(task))
+  const worst = frozen ?? slotProblems.sort((a, b) => order(a) - order(b)).find(counts)
   const isAway = away.count > 0 && running < desired
   if (worst === undefined && !isAway) return isDown || running === 0 ? outageProblem(context, service, presented) : undefined
   const isOfNodes = worst === undefined || worst.kind === 'node'
@@ -96,7 +98,7 @@ export function tasksProblem(
   return {
     id: tasksProblemId(service.id),
     kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
-    severity: failsClients || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
+    severity: failsClients || frozen || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
     title,
     detail: joinNonEmpty(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
     remedy: ways || (isOfNodes ? remedyOfNodes(context, service) : remedy),
@@ -202,7 +204,10 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotP
       remedy: task.observed === 'rejected' ? `it never ran, so fix this cause; skein task why ${name} shows details` : logs,
       ways: '',
     }
-  if (kind === 'unhealthy') return { reason: `${name}${where}: ${taskText(task)}`, remedy: logs, ways: '' }
+  if (kind === 'unhealthy') {
+    const remedy = isFrozen(task) ? 'run that on its node; if the command hangs, reboot the node' : logs
+    return { reason: `${name}${where}: ${taskText(task)}`, remedy, ways: '' }
+  }
   const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
   const explanation =
     transfer === undefined || transfer.kind === 'copy'

@@ -67,6 +67,7 @@ export const driverPhrases = {
   engineTooOld: 'Docker engine is too old',
   engineFull: 'Docker engine is full',
   outOfMemory: 'ran out of memory',
+  frozen: 'the engine cannot unpause its container',
 } as const
 
 /** The messages that `apply` gives to the tasks of a node whose record it deletes. */

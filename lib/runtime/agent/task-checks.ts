@@ -2,6 +2,7 @@
  * Runs one task's health and readiness checks for its task runner, and reports their results as the task's reason.
  * A failed health check ends the task. A failed readiness check only takes it out of the traffic until it passes again.
  */
+import { driverPhrases } from '../../model/legacy-text/tasks.js'
 import type { Clock } from '../../base/clock.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { effectiveHealth, type HealthCheck } from '../../model/spec/health.js'
@@ -173,7 +174,9 @@ export class TaskChecks {
   #report(recovered: 'healthy-again' | 'ready-again'): void {
     const detail = this.#outsideFault
     const health: TaskReason = detail ? { code: 'health-check-failing', detail } : (this.probeFailure ?? { code: recovered })
-    const unready = this.#isWarmingUp ? restarted : this.#unready
+    // The cluster keeps the first reason why a task is failing, but takes each new reason why it is not ready.
+    const frozen = this.probeFailure && detail?.includes(driverPhrases.frozen) ? detail : undefined
+    const unready = frozen ?? (this.#isWarmingUp ? restarted : this.#unready)
     this.#runner.reportReason(unready === undefined ? health : { code: 'not-ready', detail: detail ?? unready })
   }
 }

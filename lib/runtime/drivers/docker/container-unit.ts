@@ -23,6 +23,7 @@ import { ContainerLog } from './container-log.js'
 import { containerUsage } from './container-usage.js'
 import { type Engine, ignoreStatuses } from './engine.js'
 import { execIn } from './exec.js'
+import type { AdmitExec } from './interruptions/exec-gate.js'
 import { awaitOutsideStart } from './interruptions/outside-stop.js'
 import { endedWithHost, hostEndText } from './network/host-end.js'
 import { retryIfPruned } from './prunes.js'
@@ -45,6 +46,7 @@ export interface ContainerParts {
   /** Limits how many heavy requests the engine gets at once. */
   limit<T>(request: () => Promise<T>): Promise<T>
   hasLiveRestore(): boolean
+  readonly admitExec: AdmitExec
   wasPausedWithin(ms: number): boolean
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
@@ -98,7 +100,7 @@ export class ContainerUnit implements Unit {
   #usage: Unit['usage']
   #streams: UnitStreams | undefined
   #onOutsideChange: ((fault: string | undefined, cause?: 'restart') => void) | undefined
-  #isPaused = false
+  #pauseFault: string | undefined
   readonly #attached = Promise.withResolvers<AttachedStreams | undefined>()
 
   constructor(parts: ContainerParts) {
@@ -161,13 +163,11 @@ export class ContainerUnit implements Unit {
     this.#onOutsideChange = listener
   }
 
-  /** Takes the latest finding on whether somebody else has paused the container. */
-  setPaused(isPaused: boolean): void {
-    if (isPaused === this.#isPaused || this.#onOutsideChange === undefined) return
-    this.#isPaused = isPaused
-    this.#onOutsideChange(
-      isPaused ? `its container is paused; run docker unpause ${this.#parts.id.slice(0, 12)} there` : undefined,
-    )
+  /** Takes the latest finding on why the container is paused when it should run, if it is. */
+  setPaused(fault: string | undefined): void {
+    if (fault === this.#pauseFault || this.#onOutsideChange === undefined) return
+    this.#pauseFault = fault
+    this.#onOutsideChange(fault)
   }
 
   wait(): Promise<UnitEnd> {
@@ -207,10 +207,11 @@ export class ContainerUnit implements Unit {
   }
 
   exec(command: readonly string[], options: ExecOptions): Promise<number> {
-    const { engine, id } = this.#parts
+    const { engine, id, admitExec } = this.#parts
+    const target = { engine, container: id, admitExec }
     if (options.backupKey !== undefined)
-      return execBackup((...call) => execIn(engine, id, ...call), options.backupKey, command, options)
-    return execIn(engine, id, command, options).catch((cause: unknown) =>
+      return execBackup((...call) => execIn(target, ...call), options.backupKey, command, options)
+    return execIn(target, command, options).catch((cause: unknown) =>
       Promise.reject(classifyExecError(cause, engine.socket, options)),
     )
   }

@@ -34,7 +34,7 @@ import { createContainer } from './create-container.js'
 import type { DockerData } from './data/docker-data.js'
 import { HolderContainers } from './data/holders.js'
 import { EngineDisk } from './disk/engine-disk.js'
-import { Engine, ignoreStatuses } from './engine.js'
+import { Engine } from './engine.js'
 import { EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
 import { HostChecker } from './host/host-check.js'
 import { describeOtherNodes } from './host/other-nodes.js'
@@ -191,8 +191,7 @@ export class DockerDriver {
       }
       return { dir, release }
     }
-    const setPaused = (container: string, isPaused: boolean) => this.#pauses.set(this.#engine, container, isPaused)
-    const deps = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused, retained: this.retained }
+    const deps = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, pauses: this.#pauses, retained: this.retained }
     this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(deps))
     return this.#transfers
   }
@@ -281,8 +280,7 @@ export class DockerDriver {
         if (found === undefined) continue
         // The previous peer process died while the container was paused for a snapshot. Its `ContainerGuard` may be resuming the
         // container too.
-        if (found.State.Paused && wasPausedByPeer(found.Id))
-          await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
+        if (found.State.Paused && wasPausedByPeer(found.Id)) await this.#pauses.resumeLeftOver(this.#engine, found)
         const imageHealth = await healthOfAdopted(this.#engine, task, found.Image, this.#host.logger)
         await this.data.adopt(task, found)
         this.#uploadedFiles.adopt(task, found.Image, found.Id)
@@ -483,6 +481,7 @@ export class DockerDriver {
       logger: this.#host.logger,
       limit: this.#limit,
       hasLiveRestore: () => this.#watch.hasLiveRestore,
+      admitExec: (signal) => this.#pauses.gate.admit(id(), signal),
       wasPausedWithin: (ms) => this.#pauses.wasWithin(id(), ms),
       failed: () => this.#failed(),
       lost: () => {
@@ -585,8 +584,8 @@ export class DockerDriver {
   }
 
   async #findPaused(): Promise<void> {
-    const paused = await this.#pauses.byOthers(this.#engine, this.#host.node)
-    for (const [id, unit] of this.#running) unit.setPaused(paused.includes(id))
+    const faults = await this.#pauses.faults(this.#engine, this.#host.node)
+    for (const [id, unit] of this.#running) unit.setPaused(faults.get(id))
   }
 
   #tracked<T>(work: Promise<T>): Promise<T> {

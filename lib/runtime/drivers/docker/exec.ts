@@ -13,7 +13,7 @@ import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
 import { guardInput } from '../input-guard.js'
 import { readAhead } from '../read-ahead.js'
 import type { Engine } from './engine.js'
-import { execKiller, killExec, type MarkedExec, markVariable } from './kill-exec.js'
+import { type ExecTarget, execKiller, killExec, type MarkedExec, markVariable } from './kill-exec.js'
 import { outputFrames } from './output.js'
 
 /** The engine may record the exit code a moment after the output ends. */
@@ -32,12 +32,8 @@ const containerdError = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connect
 export const detachKeys = 'ctrl-^,ctrl-@,ctrl-],ctrl-_,ctrl-@,ctrl-],ctrl-@,ctrl-_'
 
 /** An abort closes the command's input and output. Only a probe, or a command whose piped input is incomplete, is killed too. */
-export async function execIn(
-  engine: Engine,
-  container: string,
-  command: readonly string[],
-  options: ExecOptions,
-): Promise<number> {
+export async function execIn(target: ExecTarget, command: readonly string[], options: ExecOptions): Promise<number> {
+  const { engine, container, admitExec } = target
   const { signal, input, terminal, isProbe, env = {}, workingDir, user } = options
   // A backup command's input carries no data, and `execBackup` kills it.
   const isPiped = input !== undefined && terminal === undefined && options.backupKey === undefined
@@ -54,15 +50,19 @@ export async function execIn(
     AttachStdout: true,
     AttachStderr: true,
   }
+  using permit = await admitExec(signal)
   // `onDelay` takes the reason to report if the caller times out now. For a probe, undefined clears it once the command has
   // reached the container.
   options.onDelay?.('the Docker engine does not respond in time')
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
-  const marked = { container, exec: Id, setting: markEnv, user, isPiped }
+  permit.exec = Id
+  const marked = { container, admitExec, exec: Id, setting: markEnv, user, isPiped }
   if (isPiped) return await runPipedExec(engine, marked, options)
   try {
     return await (isProbe ? runProbeExec : startAndWait)(engine, Id, options)
   } catch (error) {
+    // The kill may have to wait for a pause, which must not wait for this command in turn.
+    permit[Symbol.dispose]()
     // If this fails, the container or its engine has ended, and the command with it.
     if (isProbe) await killExec(engine, marked).catch(() => undefined)
     throw error

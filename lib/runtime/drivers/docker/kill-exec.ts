@@ -5,11 +5,14 @@
 import { readFile } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import type { Engine } from './engine.js'
+import type { AdmitExec } from './interruptions/exec-gate.js'
 
 /** Each command that may be killed has this variable with a value of its own, and its children inherit it. */
 export const markVariable = 'SKEIN_PROBE'
 
 const requestTimeoutMs = 10_000
+/** Longer than any pause for a snapshot. */
+const admitWithinMs = 300_000
 
 /** All processes are stopped first, so that none acts on the death of another. `$1` is the variable that marks them. */
 const killAtOnce = `cd /proc
@@ -50,8 +53,14 @@ kill -s KILL $(for file in $(grep -ls "$1" [0-9]*/environ); do suspend_tree \${f
 
 const postgres = ['postgres', 'postmaster']
 
-export interface MarkedExec {
+/** A running container. Every command starts through `admitExec`, so that none meets a pause. */
+export interface ExecTarget {
+  readonly engine: Engine
   readonly container: string
+  readonly admitExec: AdmitExec
+}
+
+export interface MarkedExec extends Omit<ExecTarget, 'engine'> {
   readonly exec: string
   /** The command's `SKEIN_PROBE=VALUE`. */
   readonly setting: string
@@ -80,7 +89,9 @@ export async function killExec(engine: Engine, marked: MarkedExec): Promise<stri
   })
   if (await killFromOutside(Pid, State.Pid, setting)) return exec
   const body = killerBody(marked)
+  using permit = await marked.admitExec(AbortSignal.timeout(admitWithinMs))
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, timeoutMs: requestTimeoutMs })
+  permit.exec = Id
   await engine.call('POST', `/exec/${Id}/start`, { body: { Detach: true }, timeoutMs: requestTimeoutMs })
   return Id
 }

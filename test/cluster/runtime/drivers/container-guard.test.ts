@@ -20,7 +20,7 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
   const requests: string[] = []
   const server = createServer(({ method, url = '' }, response) => {
     if (url.includes('/containers/')) requests.push(`${method} ${url.split('/containers/')[1]}`)
-    response.writeHead(204, { 'api-version': '1.41' }).end()
+    response.writeHead(200, { 'api-version': '1.41' }).end('{"State":{"Pid":0}}')
   }).listen(socket)
   await once(server, 'listening')
   // The helper treats 500 ms without a heartbeat as a hang.
@@ -30,10 +30,10 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
     server.close().closeAllConnections()
   })
   const pauses = new PausedContainers(guard)
-  // True pauses a container, and false unpauses it. Only `db` stays paused.
-  await pauses.set(engine, 'done', true)
-  await pauses.set(engine, 'done', false)
-  await pauses.set(engine, 'db', true)
+  // Only `db` stays paused.
+  await pauses.pause(engine, 'done')
+  await pauses.resume(engine, 'done')
+  await pauses.pause(engine, 'db')
   requests.length = 0
   // The helper may still be starting, so the peer hangs until that has taken effect.
   while (requests.length === 0) {
@@ -59,11 +59,11 @@ t.test('a pause waits for a hung disk without blocking the peer, and an unpause 
   const engine = { call: async (_: string, path: string) => requests.push(path) } as never
   const guard = new ContainerGuard(`${dir}/socket`, dir)
   const pauses = new PausedContainers(guard)
-  const paused = pauses.set(engine, 'db', true)
-  await pauses.set(engine, 'db', false)
+  const paused = pauses.pause(engine, 'db')
+  await pauses.resume(engine, 'db')
   repaired.resolve()
-  await paused
+  await t.rejects(paused, /cancelled/)
   await guard.close()
-  t.same(requests, ['/containers/db/unpause'])
+  t.same(requests, [])
   t.same(JSON.parse(await fs.readFile(`${dir}/guarded.json`, 'utf8')).tasks, [])
 })

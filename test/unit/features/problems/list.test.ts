@@ -13,8 +13,10 @@ import { restoreHint } from '../../../../lib/features/volumes/transfers/data-hin
 import type { WorkRun } from '../../../../lib/model/apps/lease.js'
 import { checksumOf } from '../../../../lib/model/data/known-backups.js'
 import { legacyNodeText } from '../../../../lib/model/legacy-text/nodes.js'
+import { driverPhrases } from '../../../../lib/model/legacy-text/tasks.js'
 import type { NodeReasonCode } from '../../../../lib/model/reasons/node.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
+import { taskStatus } from '../../../../lib/model/tasks/task-status.js'
 import type { Problem } from '../../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
@@ -379,4 +381,14 @@ t.test("the fuller of a node's disks is listed, and Docker's is named", async (t
 
 t.test('an error of several lines is listed as one line', async (t) => {
   t.match(listOf(web(1).run(10_000), { webhookFailure: 'first\n  second\n' }), [{ detail: /^[^\n]*first second[^\n]*$/ }])
+})
+
+t.test('a task that skein cannot unpause is critical, also beside healthy ones', async (t) => {
+  const listWith = (detail: string) => {
+    const sim = web(3).run(60_000)
+    sim.observe(sim.running(sim.id)[0] as Task, 'running', taskStatus({ code: 'health-check-failing', detail }).message)
+    return listOf(sim)
+  }
+  t.match(listWith('the check fails'), [{ severity: 'warning' }])
+  t.match(listWith(`${driverPhrases.frozen}; run docker restart abc there`), [{ severity: 'critical', detail: /docker restart abc/ }])
 })

@@ -62,9 +62,15 @@ export class OutgoingTransfer extends TransferSession {
     if (stillness === undefined) throw this.broken(new Error('the pass is not offered'))
     this.#stillness.delete(pass)
     const isExport = have instanceof Uint8Array
+    const { engine, pauses } = this.deps
     const paused: string[] = []
+    let resumeError: unknown
+    let resumed: Promise<unknown> | undefined
+    // Never rejects. One container that hangs must not keep the others paused.
     const resume = async (): Promise<void> => {
-      for (const id of paused.splice(0)) await this.deps.setPaused(id, false).catch(() => undefined) // it has ended
+      const each = paused.splice(0).map((id) => pauses.resume(engine, id).catch((error: unknown) => (resumeError = error)))
+      resumed = Promise.all([resumed, ...each])
+      await resumed
       if (this.#pause !== undefined) this.#pause.endMs ??= performance.now()
     }
     let isOverdue = false
@@ -79,9 +85,10 @@ export class OutgoingTransfer extends TransferSession {
         void resume()
       }, pausedMaxMs).unref()
       for (const { Id } of stillness === 'paused' ? await this.#ownWriters() : []) {
+        if (isOverdue || this.ended.aborted) throw new Error('the pause was cancelled')
         if (paused.length === 0) this.#pause = { startMs: performance.now() }
         paused.push(Id)
-        await this.deps.setPaused(Id, true).catch(ignoreStatuses(404, 409))
+        await pauses.pause(engine, Id).catch(ignoreStatuses(404, 409))
       }
       await this.#rejectActiveWriters(stillness)
       // In a live export tasks may write meanwhile, so a database among the files gets a warning. Only the locations of a
@@ -103,7 +110,12 @@ export class OutgoingTransfer extends TransferSession {
       if (isOverdue)
         throw new PermanentMirrorError(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
       if (!isExport) await finalCheck()
-    } catch (error) {
+      await resume()
+      if (resumeError !== undefined) throw resumeError
+    } catch (cause) {
+      await resume()
+      // A task that stays paused matters more than whatever else went wrong, and another pass would succeed despite it.
+      const error = resumeError === undefined ? cause : new PermanentMirrorError(messageOf(resumeError))
       if (!(error instanceof PermanentMirrorError)) throw this.broken(error)
       yield frameOf({ type: 'refusal', why: `${this.deps.nodeName()}: ${messageOf(error)}` })
     } finally {

@@ -6,6 +6,7 @@
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
+import type { PausedContainers } from '../interruptions/pauses.js'
 import { containersReaching, nameOf } from './locations.js'
 import { DataMover, type MoverDeps } from './mover.js'
 
@@ -18,7 +19,7 @@ export interface DataSessionDeps extends MoverDeps {
   /** The peer's own directory, which must never be moved. */
   readonly dir: string | undefined
   nodeName(): string
-  setPaused(container: string, isPaused: boolean): Promise<void>
+  readonly pauses: Pick<PausedContainers, 'pause' | 'resume'>
 }
 
 /** Long enough for a task's stop and an election. After it, the next pass has to read the target's files again. */

@@ -110,7 +110,8 @@ t.test('a probe has reached its container only if containerd has tried its comma
     }
     const engine = { call: async () => ({ Id: 'a' }), hijack: async () => socket, read } as unknown as Engine
     let delay: string | undefined
-    const ended = execIn(engine, 'c', ['true'], { signal: timeout.signal, isProbe: true, onDelay: (reason) => (delay = reason) })
+    const target = { engine, container: 'c', admitExec: async () => ({ [Symbol.dispose]() {} }) }
+    const ended = execIn(target, ['true'], { signal: timeout.signal, isProbe: true, onDelay: (reason) => (delay = reason) })
     t.strictSame([await ended.catch(() => 'timeout'), delay === undefined], [output ? 126 : 'timeout', isReached])
   }
 })
