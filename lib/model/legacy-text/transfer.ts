@@ -72,3 +72,8 @@ export function legacyTransferText(reason: TransferReason): string {
       return reason.text
   }
 }
+
+/** Whether a sender warns that it leaves extended attributes out. Nodes of 0.10.0 do so, and those without `node:ffi`. */
+export function saysAttributesAreLost(warning: string): boolean {
+  return /^(?:the ACLs or extended attributes of .*|ACLs and extended attributes) are not kept/s.test(warning)
+}

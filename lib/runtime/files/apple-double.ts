@@ -5,7 +5,7 @@
  */
 import { posix } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { listPaths } from './mirror/attributes.js'
+import { listPaths } from './mirror/changes.js'
 import type { Entry } from './mirror/changes.js'
 import type { ReadEntry } from './tar-reader.js'
 

@@ -8,6 +8,7 @@ import { sumBy } from '../../base/values/sum.js'
 import { type Entry, type FileExtent, type MirrorChange, zeroBlock } from './mirror/changes.js'
 import { rootName } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
+import { recordsOf } from './tar-attributes.js'
 import { checksumBlockOf, checksumComment, newChecksum } from './tar-checksum.js'
 
 /** An interrupted export is compared and continued in pieces of this size. */
@@ -87,7 +88,8 @@ function headOf(entry: Entry, extents: readonly FileExtent[] | undefined, commen
   const path = relative(entry.path) + (type === 'directory' ? '/' : '')
   const link = type === 'hard-link' ? relative(entry.link) : entry.link
   const time = modifiedUs % 1e6 === 0 && modifiedUs >= 0 ? {} : { mtime: (modifiedUs / 1e6).toFixed(6) }
-  const more = { ...time, ...(isTop && comment !== undefined && { comment }) }
+  // A reader looks for the comment in the first block of records, so the attributes follow it.
+  const more = { ...time, ...(isTop && comment !== undefined && { comment }), ...recordsOf(entry.attributes) }
   const plain = { ...entry, path, link, modifiedMs: modifiedUs / 1000, more }
   if (extents === undefined) return headerOf(plain)
   const map = Buffer.from(`${[extents.length + 1, ...extents.flat(), sizeBytes, 0].join('\n')}\n`)

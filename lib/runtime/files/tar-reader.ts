@@ -1,13 +1,15 @@
 /** Reads a tar archive as it arrives, in constant memory. @see POSIX.1-2001, the pax interchange format; GNU tar's long names */
 import { SkeinError } from '../../base/errors.js'
+import { type Attributes, attributesBytesMax } from './mirror/changes.js'
 import { blockBytes, type TarEntry, typeFlags } from './tar.js'
-import { maskOfRecord } from './tar-attributes.js'
+import { attributeOfRecord, maskOfRecord } from './tar-attributes.js'
 
 export interface ReadEntry extends Required<Omit<TarEntry, 'type' | 'more'>> {
   /** `other` is a device, a pipe, a sparse file or an unknown type. */
   readonly type: TarEntry['type'] | 'other'
   readonly isPipe?: boolean
-  /** Set if the entry has an ACL or extended attributes: the bits of its mode that are safe without them. */
+  readonly attributes?: Attributes
+  /** Set if the entry has an ACL or attributes that `attributes` lacks: the bits of its mode that are safe without them. */
   readonly mask?: number
   /** Of a sparse file in GNU's old format or its format 1.0. `content` and `sizeBytes` are those of the extents alone. */
   readonly sparse?: Sparse
@@ -22,8 +24,8 @@ interface Sparse {
 
 /** The map of a sparse file is held in memory. */
 const extentsMax = 1_000_000
-/** Paths have at most 4 KiB, and extended attributes 64 KiB. */
-const extensionBytesMax = 128 * 1024
+/** For all extended headers of one entry. Paths have at most 4 KiB. */
+const extensionBytesMax = attributesBytesMax + 128 * 1024
 const types = new Map<string, TarEntry['type']>([
   ['\0', 'file'],
   ...(['file', 'hard-link', 'link', 'directory'] as const).map((type) => [typeFlags[type], type] as const),
@@ -37,7 +39,7 @@ const types = new Map<string, TarEntry['type']>([
 export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<ReadEntry, void> {
   const source = new Source(chunks)
   try {
-    let extended = new Map<string, string>()
+    let [extended, extendedBytes] = [new Map<string, string>(), 0]
     for (let block = await source.readExactly(blockBytes); block.some(Boolean); block = await source.readExactly(blockBytes)) {
       checkSum(block)
       const flag = block.toString('latin1', 156, 157)
@@ -47,12 +49,13 @@ export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint
       const oldMap = flag === 'S' ? await oldMapOf(block, source) : undefined
       const contentEnd = source.position + entry.sizeBytes
       const end = source.position + Math.ceil(entry.sizeBytes / blockBytes) * blockBytes
+      extendedBytes = isExtension ? extendedBytes + entry.sizeBytes : 0
       if (!isExtension) {
         const map = oldMap ?? (extended.has('GNU.sparse.realsize') ? await newMapOf(extended, source) : undefined)
         const sizeBytes = contentEnd - source.position
         extended = new Map()
         yield { ...entry, sizeBytes, ...(map && { sparse: sparseOf(map, sizeBytes) }), content: source.upTo(contentEnd) }
-      } else if (entry.sizeBytes > extensionBytesMax) throw damagedArchiveError('an extended header is too long')
+      } else if (extendedBytes > extensionBytesMax) throw damagedArchiveError('an extended header is too long')
       else if (flag !== 'g') extend(extended, flag, (await source.readExactly(entry.sizeBytes)).toString('latin1'))
       for await (const _skipped of source.upTo(end));
     }
@@ -73,10 +76,15 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
   const prefix = text(257, 6) === 'ustar' ? text(345, 155) : ''
   const path =
     extended.get('GNU.sparse.name') ?? extended.get('path') ?? (prefix === '' ? text(0, 100) : `${prefix}/${text(0, 100)}`)
+  const attributes = [...extended].flatMap(([key, value]) => {
+    const name = attributeOfRecord(key)
+    return name === undefined ? [] : [[name, value] as const]
+  })
   return {
     path: path.endsWith('/') ? path.slice(0, -1) : path,
     type: (!sparseKeys.some((key) => extended.has(key)) && types.get(flag)) || 'other',
     ...(flag === typeFlags.pipe && { isPipe: true }),
+    ...(attributes.length > 0 && { attributes: Object.fromEntries(attributes) }),
     ...(extended.has('mask') && { mask: Number(extended.get('mask')) }),
     link: extended.get('linkpath') ?? text(157, 100),
     mode: number('mode', 100, 8) & 0o7777,
@@ -156,8 +164,9 @@ function extend(extended: Map<string, string>, flag: string, text: string): void
     const length = Number.parseInt(text.slice(at, at + 8), 10)
     const [, key = '', value] = /^\d+ ([^=]*)=(.*)\n$/s.exec(text.slice(at, at + Math.max(0, length))) ?? []
     if (value === undefined) throw damagedArchiveError('an extended header is malformed')
-    if (usedKeys.has(key)) extended.set(key, value)
-    const mask = maskOfRecord(key, value)
+    const isUsed = usedKeys.has(key) || attributeOfRecord(key) !== undefined
+    if (isUsed) extended.set(key, value)
+    const mask = isUsed ? undefined : maskOfRecord(key, value)
     if (mask !== undefined) extended.set('mask', String(mask & Number(extended.get('mask') ?? mask)))
     at += length
   }

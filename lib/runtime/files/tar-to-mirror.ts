@@ -6,14 +6,15 @@
 
 import { type ArchiveItem, appleDoubleWarning, markAppleDoubles } from './apple-double.js'
 import { adaptLayout, seenPathOf } from './import-layout.js'
-import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
   displayPath,
   type Entry,
   type ImportDestination,
   isAtOrBelow,
+  listPaths,
   type MirrorChange,
   mirrorBlockBytes,
+  namedMax,
   PermanentMirrorError,
   parentOf,
   zeroBlock,
@@ -59,7 +60,7 @@ export async function* changesOfTar(
     yield* parents(parentOf(path), of)
     directories.add(path)
     const { mode, uid, gid } = (isAtOrBelow(path, mountedPath) && destination.top) || impliedDirectory
-    yield* remote.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
+    yield* remote.enter({ path, type: 'directory', mode, uid, gid, modifiedUs: of.modifiedUs, sizeBytes: 0, link: '', isSparse: false })
   }
   const withAttributes: string[] = []
   const appleDoubles: string[] = []
@@ -76,7 +77,7 @@ export async function* changesOfTar(
   }
   for await (const { entry, read, describes } of adaptLayout(isBackup ? itemsOf(archive) : items(), destination)) {
     const { path, type, link } = entry
-    // An entry with a `mask` has an ACL or extended attributes, which are not imported. The warning names the first few.
+    // An entry with a `mask` has an ACL or extended attributes that are not imported. The warning names the first few.
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
     // A folder that looks empty in Finder can still hold its view settings.
     const isMetadata = !isBackup && (describes !== undefined || path === `${mountedPath}/.DS_Store`)
@@ -105,8 +106,12 @@ export async function* changesOfTar(
       `the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`,
     )
   }
-  for (const warning of [attributesWarning(withAttributes, attributed), appleDoubleWarning(appleDoubles, appleDoubleCount)])
-    if (warning !== undefined) onWarning?.(warning)
+  if (attributed > 0)
+    onWarning?.(
+      `some ACLs or extended attributes of ${listPaths(withAttributes, attributed)} are not kept; create the archive with GNU tar's --xattrs and without --acls, or set them again`,
+    )
+  const appleWarning = appleDoubleWarning(appleDoubles, appleDoubleCount)
+  if (appleWarning !== undefined) onWarning?.(appleWarning)
   // The key identifies the listing that these changes are based on. The receiver rejects them if another import has begun since.
   yield { type: 'key', key: remote.key }
   yield* remote.end(totalBytes)
@@ -116,7 +121,8 @@ async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array
   for await (const read of readTar(verifyTarChecksum(archive))) yield { entry: entryOf(read), read }
 }
 
-function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {
+function entryOf(read: ReadEntry): Entry {
+  const { path, type, link, mode, mask = mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe, attributes } = read
   const inside = insidePath(path)
   const own = isPipe ? 'pipe' : sparse === undefined ? type : 'file'
   if (own === 'other')
@@ -124,13 +130,14 @@ function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, si
   return {
     path: inside,
     type: own,
-    mode: mode & mask,
+    mode: attributes?.['system.posix_acl_access'] === undefined ? mode & mask : mode,
     uid,
     gid,
     modifiedUs: Math.round(modifiedMs * 1000),
     sizeBytes: own === 'file' ? (sparse?.sizeBytes ?? sizeBytes) : 0,
     link: own === 'hard-link' ? insidePath(link) : own === 'link' ? link : '',
     isSparse: sparse !== undefined,
+    ...(attributes && own !== 'hard-link' && { attributes }),
   }
 }
 

@@ -17,7 +17,7 @@ import { isMidway } from '../../../model/data/restore.js'
 import type { Transfer } from '../../../model/data/transfer.js'
 import { describeData, isPath, unseenMark } from '../../../model/data/volume.js'
 import { backupDefaults } from '../../../model/data/volume-backup.js'
-import { saysDiskIsFull } from '../../../model/legacy-text/transfer.js'
+import { saysAttributesAreLost, saysDiskIsFull } from '../../../model/legacy-text/transfer.js'
 import { taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
@@ -166,6 +166,9 @@ export async function runPass(
       )
     // `changedBytes` is set once the pass is on the target's disk.
     if (changedBytes === undefined) continue
+    // A move deletes the only data that has them. Its first pass ends before any task is stopped.
+    if (kind === 'move' && warning !== undefined && saysAttributesAreLost(warning))
+      throw new PermanentError(`${from.nodeName} cannot send ACLs and extended attributes; upgrade skein and Node.js there`)
     // What the undo copy lacks is still worth knowing after the later legs.
     const earlier = isMidway(transfer) ? (transfer.omissions ?? []) : []
     await warnOf(

@@ -1,85 +1,106 @@
 /**
- * Finds the ACLs and extended attributes in a volume that is being copied. They are not copied, so the user is warned, and modes
- * are restricted where losing an ACL would widen access. Node has no call for them, so the host's GNU tar lists them.
+ * Reads and writes the extended attributes of a volume's files. Linux keeps POSIX ACLs and file capabilities in them too. Node has
+ * no calls for them, so those of the C library are used.
+ * @see xattr(7)
  */
-import { spawn } from 'node:child_process'
-import { createInterface } from 'node:readline'
-import { displayPath } from './changes.js'
+import { constants } from 'node:os'
+import { type Attributes, attributesBytesMax, displayPath, isCopiedAttribute, PermanentMirrorError, sizeOfAttributes } from './changes.js'
 
-export interface ExtendedAttributes {
-  /** By path, a mask for the file's mode, so that nobody gains a permission when the ACL is gone. */
-  readonly masks: ReadonlyMap<string, number>
-  readonly warning: string | undefined
+const { ENOENT, ENOTDIR, ENOTSUP, ENODATA } = constants.errno
+/** Linux limits both a value and the list of names to this size. */
+const buffer = Buffer.allocUnsafeSlow(64 * 1024)
+let loaded: { readonly libc: ReturnType<typeof openLibc> } | undefined
+
+function openLibc() {
+  const ffi = process.platform === 'linux' ? process.getBuiltinModule('node:ffi') : undefined
+  if (ffi === undefined) return undefined
+  const { functions } = ffi.dlopen(null, {
+    llistxattr: { arguments: ['pointer', 'pointer', 'u64'], return: 'i64' },
+    flistxattr: { arguments: ['i32', 'pointer', 'u64'], return: 'i64' },
+    lgetxattr: { arguments: ['pointer', 'pointer', 'pointer', 'u64'], return: 'i64' },
+    fgetxattr: { arguments: ['i32', 'pointer', 'pointer', 'u64'], return: 'i64' },
+    lsetxattr: { arguments: ['pointer', 'pointer', 'pointer', 'u64', 'i32'], return: 'i32' },
+    lremovexattr: { arguments: ['pointer', 'pointer'], return: 'i32' },
+    __errno_location: { arguments: [], return: 'pointer' },
+  })
+  const errnoAt = functions.__errno_location()
+  return { ...functions, errno: () => ffi.getInt32(errnoAt) }
 }
 
-/** With /dev/null as its archive, tar reads no content. */
-const listing = ['-cvvvf', '/dev/null', '--absolute-names', '--acls', '--xattrs', '--hard-dereference', '--one-file-system']
-const plainFlags = ['--numeric-owner', '--quoting-style=c']
-const escapes: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
-export const namedMax = 3
-
-/** @param tops The root of each tree to search: its entry path in the transfer, and its location on the disk. */
-export async function findAttributes(tops: Iterable<readonly [path: string, real: string]>): Promise<ExtendedAttributes> {
-  const masks = new Map<string, number>()
-  for (const [top, real] of tops) {
-    let path: string | undefined
-    for await (const line of linesOf(real)) {
-      if (!line.startsWith(' ')) path = top + nameIn(line).slice(Buffer.byteLength(real)).replace(/\/$/, '')
-      else if (path !== undefined && line.startsWith('  a: ')) masks.set(path, maskOf(line.slice(5)))
-      // SELinux labels are ignored, because the engine or the host gives each file its own.
-      else if (path !== undefined && !masks.has(path) && !line.endsWith(' security.selinux')) masks.set(path, 0o7777)
-    }
-    if (path === undefined)
-      return { masks, warning: 'ACLs and extended attributes are not kept, and cannot be looked for without GNU tar on the node' }
-  }
-  return { masks, warning: attributesWarning([...masks.keys()]) }
+/** Undefined on other systems, on 32-bit processors, and in a build of Node without `node:ffi`. */
+function libc() {
+  loaded ??= { libc: ['arm', 'ia32'].includes(process.arch) ? undefined : openLibc() }
+  return loaded.libc
 }
 
-export function attributesWarning(paths: readonly string[], count = paths.length): string | undefined {
-  if (paths.length === 0) return undefined
-  return `the ACLs or extended attributes of ${listPaths(paths, count)} are not kept; set them again where the data is used`
+export function handlesAttributes(): boolean {
+  return libc() !== undefined
 }
 
-/** Names the first few of `count` paths for a warning, and counts the others. */
-export function listPaths(paths: readonly string[], count: number): string {
-  const named = paths.slice(0, namedMax).map(displayPath).join(', ')
-  return count > namedMax ? `${named} and ${count - namedMax} more` : named
+/** @param text One character for each byte. */
+function cString(text: string): Buffer {
+  return Buffer.from(`${text}\0`, 'latin1')
 }
 
 /**
- * The mode mask that replaces an ACL. With an ACL, a mode's group bits are only the upper limit of all entries. Without it, each
- * named user counts as "group" or "other", and each named group as "other". So each class keeps only the permissions common to
- * everyone who may fall into it.
- * @see acl(5)
+ * The attributes that are copied, if the file has any. Follows no link.
+ * @param file A path with one character for each byte, or a descriptor.
+ * @param path The entry's path, for messages.
+ * @param onOther Called with the name of an ACL in a format that only the file's own file system understands.
+ * @throws {PermanentMirrorError}
  */
-export function maskOf(acl: string): number {
-  const commonOf = (kind: RegExp): number =>
-    acl
-      .split(',')
-      .filter((entry) => kind.test(entry))
-      .reduce((common, entry) => common & bitsOf(entry), 0o7)
-  const hasNamed = /(?:^|,)(?:user|group):[^:]/.test(acl)
-  const others = hasNamed ? commonOf(/^(?:user:[^:]|group:[^:]|mask:)/) : 0o7
-  return 0o7700 | (commonOf(/^(?:user:[^:]|group::)/) << 3) | others
+export function readAttributes(file: string | number, path: string, onOther?: (name: string) => void): Attributes | undefined {
+  const c = libc()
+  if (c === undefined) return undefined
+  const [at, size] = [typeof file === 'number' ? file : cString(file), BigInt(buffer.length)]
+  const textOf = (length: bigint): string | undefined => {
+    if (length >= 0n) return buffer.toString('latin1', 0, Number(length))
+    const errno = c.errno()
+    // A running task may remove the file or the attribute meanwhile.
+    if ([ENOENT, ENOTDIR, ENOTSUP, ENODATA].includes(errno)) return undefined
+    throw new PermanentMirrorError(`the extended attributes of ${displayPath(path)} cannot be read: ${nameOfErrno(errno)}`)
+  }
+  const names = textOf(typeof at === 'number' ? c.flistxattr(at, buffer, size) : c.llistxattr(at, buffer, size))
+  if (!names) return undefined
+  const attributes: Record<string, string> = {}
+  for (const name of names.split('\0').sort()) {
+    if (!isCopiedAttribute(name)) {
+      if (name.startsWith('system.') && name.includes('acl')) onOther?.(name)
+      continue
+    }
+    const key = cString(name)
+    const value = textOf(typeof at === 'number' ? c.fgetxattr(at, key, buffer, size) : c.lgetxattr(at, key, buffer, size))
+    if (value !== undefined) attributes[name] = value
+    if (sizeOfAttributes(attributes) > attributesBytesMax)
+      throw new PermanentMirrorError(`${displayPath(path)} has more than 1 MiB of extended attributes; remove some`)
+  }
+  return Object.keys(attributes).length === 0 ? undefined : attributes
 }
 
-function bitsOf(entry: string): number {
-  const rights = entry.split(':')[2] ?? ''
-  return (rights[0] === 'r' ? 4 : 0) | (rights[1] === 'w' ? 2 : 0) | (rights[2] === 'x' ? 1 : 0)
+/**
+ * Gives a file exactly these attributes, and returns whether that changed any. It also removes an ACL that a new file has
+ * inherited from its directory. The parameters are those of `readAttributes`.
+ * @throws {PermanentMirrorError}
+ */
+export function writeAttributes(file: string, path: string, wanted: Attributes = {}): boolean {
+  const [c, present] = [libc(), readAttributes(file, path) ?? {}]
+  // Removals come first, because a file has little space for attributes.
+  const changed = [
+    ...Object.keys(present).filter((name) => !Object.hasOwn(wanted, name)),
+    ...Object.keys(wanted).filter((name) => wanted[name] !== present[name]),
+  ]
+  for (const name of changed) {
+    const [at, key, value] = [cString(file), cString(name), wanted[name]]
+    const result = value === undefined ? c?.lremovexattr(at, key) : c?.lsetxattr(at, key, cString(value), BigInt(value.length), 0)
+    if (result === 0) continue
+    const reason = c === undefined ? 'its Node.js lacks node:ffi' : nameOfErrno(c.errno())
+    throw new PermanentMirrorError(
+      `the destination cannot store the extended attribute ${displayPath(name)} of ${displayPath(path)} (${reason}); choose a file system that can, or remove the attribute`,
+    )
+  }
+  return changed.length > 0
 }
 
-/** No lines on a host without GNU tar. Files that vanish meanwhile make tar fail, so its exit code means nothing. */
-function linesOf(real: string): AsyncIterable<string> {
-  const env = { PATH: process.env.PATH, LC_ALL: 'C' }
-  const tar = spawn('tar', [...listing, ...plainFlags, '--no-unquote', real], { env, stdio: ['ignore', 'pipe', 'ignore'] })
-  tar.on('error', () => {}) // its output ends too
-  return createInterface({ input: tar.stdout })
-}
-
-/** The first quoted text, with one character for each byte. */
-function nameIn(line: string): string {
-  const [, quoted = ''] = /"((?:[^"\\]|\\.)*)"/.exec(line) ?? []
-  return quoted.replace(/\\([0-7]{3}|.)/g, (_, code: string) =>
-    code.length === 3 ? String.fromCharCode(Number.parseInt(code, 8)) : (escapes[code] ?? code),
-  )
+function nameOfErrno(errno: number): string {
+  return Object.entries(constants.errno).find(([, number]) => number === errno)?.[0] ?? `error ${errno}`
 }

@@ -13,6 +13,12 @@ export const zeroBlock = Buffer.alloc(mirrorBlockBytes)
 /** A stretch of a sparse file that is not a hole. */
 export type FileExtent = readonly [at: number, sizeBytes: number]
 
+/** Extended attributes by name. Names and values have one character for each byte. */
+export type Attributes = Readonly<Record<string, string>>
+
+/** For all attributes of one file. It keeps an entry within a frame, and a tar header within a reader's memory. */
+export const attributesBytesMax = 1024 * 1024
+
 /** The metadata of one file, directory or link in a volume transfer. */
 export interface Entry {
   /** The index of a root, then the names below it. One character for each byte, because a name need not be UTF-8. */
@@ -33,6 +39,8 @@ export interface Entry {
   readonly link: string
   /** True if the file has holes, and so takes less disk space than `sizeBytes`. */
   readonly isSparse: boolean
+  /** Absent if it has none. A hard link has those of its file. */
+  readonly attributes?: Attributes | undefined
 }
 
 /** The top directory or file of the data that an import replaces. */
@@ -57,7 +65,7 @@ export type MirrorChange =
   /** Says what the pass leaves out, or that it reads a database while tasks may write it. */
   | { readonly type: 'warning'; readonly text: string; readonly isOfDatabase?: true }
   /** Begins an inventory. The digests that follow depend on the key. An import ends with the key of the inventory that it read. */
-  | { readonly type: 'key'; readonly key: string }
+  | { readonly type: 'key'; readonly key: string; readonly keepsAttributes?: boolean }
   | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }
   /** `isNew`: the receiver must discard whatever it has at the path. */
   | { readonly type: 'entry'; readonly entry: Entry; readonly isNew?: boolean; readonly extents?: readonly FileExtent[] }
@@ -156,6 +164,28 @@ export function parentOf(path: string): string {
 
 export function isAtOrBelow(path: string, top: string): boolean {
   return path === top || path.startsWith(`${top}/`)
+}
+
+/**
+ * Whether an extended attribute belongs to the data. The host gives each file its own security labels and signatures, XFS shows
+ * ACLs under a second name, and other namespaces configure one kind of file system.
+ */
+export function isCopiedAttribute(name: string): boolean {
+  if (/^(?:security\.(?:selinux$|ima$|evm$|apparmor$|SMACK64)|trusted\.SGI_ACL_)/.test(name)) return false
+  return /^(?:(?:user|trusted|security)\.[^\0]+|system\.posix_acl_(?:access|default))$/.test(name)
+}
+
+/** At least what the attributes take in a tar header. */
+export function sizeOfAttributes(attributes: Attributes): number {
+  return Object.entries(attributes).reduce((sum, [name, value]) => sum + 3 * name.length + value.length + 32, 0)
+}
+
+export const namedMax = 3
+
+/** Names the first few of `count` paths for a warning, and counts the others. */
+export function listPaths(paths: readonly string[], count: number): string {
+  const named = paths.slice(0, namedMax).map(displayPath).join(', ')
+  return count > namedMax ? `${named} and ${count - namedMax} more` : named
 }
 
 /** A path for messages. */

@@ -9,11 +9,13 @@ import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
+import { handlesAttributes, writeAttributes } from './attributes.js'
 import {
   concurrentImportMessage,
   displayPath,
   type Entry,
   isAtOrBelow,
+  isCopiedAttribute,
   type MirrorChange,
   mirrorBlockBytes,
   PermanentMirrorError,
@@ -52,7 +54,7 @@ export class MirrorReceiver {
   *inventory(): Generator<MirrorChange> {
     const key = randomBytes(16)
     this.#key = key.toString('hex')
-    yield { type: 'key', key: this.#key }
+    yield { type: 'key', key: this.#key, keepsAttributes: handlesAttributes() }
     this.#storedBytes = 0
     for (const { entry, usedBytes, blocks } of walkTrees(this.#roots, this.#nestedMounts)) {
       this.#markUnsynced(entry.path)
@@ -167,14 +169,15 @@ export class MirrorReceiver {
     this.#applyMetadata(file.entry)
   }
 
-  /** The owner comes first, because a new owner clears the set-user-ID bit. */
-  #applyMetadata({ path, type, uid, gid, mode, modifiedUs }: Entry): void {
+  /** The owner comes first, because a new owner clears the set-user-ID bit and capabilities. An ACL changes the mode. */
+  #applyMetadata({ path, type, uid, gid, mode, modifiedUs, attributes }: Entry): void {
     const real = this.#diskPath(path)
     const [at, stats] = [bytesOf(real), lstatIn(real)]
     const isOwned = Number(stats?.uid) === uid && Number(stats?.gid) === gid
     const hasMode = type === 'link' || (Number(stats?.mode) & 0o7777) === mode
-    if (isOwned && hasMode && stats !== undefined && Number(stats.mtimeNs / 1000n) === modifiedUs) return
     if (!isOwned) fs.lchownSync(at, uid, gid)
+    const hadAttributes = !writeAttributes(real, path, attributes)
+    if (isOwned && hadAttributes && hasMode && stats !== undefined && Number(stats.mtimeNs / 1000n) === modifiedUs) return
     if (type !== 'link') fs.chmodSync(at, mode)
     // Node takes a negative number for "now", and cuts the fraction off after the microseconds.
     const seconds = String((modifiedUs + 0.5) / 1e6)
@@ -229,7 +232,10 @@ export class MirrorReceiver {
 function checked(entry: Entry): Entry {
   const { type, mode, uid, gid, sizeBytes, modifiedUs, path, link } = entry
   const hasNumbers = [mode, uid, gid, sizeBytes].every((each) => Number.isSafeInteger(each) && each >= 0)
-  const hasTexts = typeof path === 'string' && typeof link === 'string'
+  const attributes = Object.entries(entry.attributes ?? {})
+  const hasTexts =
+    [path, link, ...attributes.flat()].every((each) => typeof each === 'string') &&
+    attributes.every(([name]) => isCopiedAttribute(name) && !/[\u0100-\uffff]/.test(name))
   if (hasNumbers && hasTexts && Number.isFinite(modifiedUs) && ['file', 'directory', 'link', 'hard-link', 'pipe'].includes(type))
     return entry
   throw new PermanentMirrorError('an entry of the transfer is malformed')

@@ -3,7 +3,8 @@
  * listing (the inventory). In each pass over the sender's files, it returns only the changes that the receiver lacks. No I/O.
  */
 import { createCipheriv, randomBytes } from 'node:crypto'
-import { type Entry, type ImportDestination, isZero, type MirrorChange, mirrorBlockBytes } from './changes.js'
+import { isDeepStrictEqual } from 'node:util'
+import { displayPath, type Entry, type ImportDestination, isZero, type MirrorChange, mirrorBlockBytes, PermanentMirrorError } from './changes.js'
 
 interface Known {
   readonly entry: Entry
@@ -33,6 +34,7 @@ export class RemoteIndex {
   destination: ImportDestination | undefined
   readonly #known = new Map<string, Known>()
   #key = randomBytes(16)
+  #keepsAttributes = true
   #pass = 1
   /**
    * The current entry. `hadBytes` is its earlier size at the receiver, and `isAnnounced` means that its `entry` message has been
@@ -48,6 +50,7 @@ export class RemoteIndex {
     for await (const change of inventory) {
       if (change.type === 'destination') remote.destination = change
       if (change.type === 'key') remote.#key = Buffer.from(change.key, 'hex')
+      if (change.type === 'key') remote.#keepsAttributes = change.keepsAttributes === true
       if (change.type === 'digests') for (const [index, digest] of change.blocks) digests.set(index, digest)
       if (change.type !== 'entry') continue
       digests = new Map()
@@ -71,8 +74,13 @@ export class RemoteIndex {
   /**
    * Begins an entry, and returns the change to send for it, if any. Parents must come before their children. For a file, call
    * `block` next for each of its blocks.
+   * @throws {PermanentMirrorError} if the receiver would drop the entry's extended attributes
    */
   enter(entry: Entry, signature?: string): readonly MirrorChange[] {
+    if (entry.attributes !== undefined && !this.#keepsAttributes)
+      throw new PermanentMirrorError(
+        `${displayPath(entry.path)} has an ACL or extended attributes, which the receiving node would drop; upgrade skein and Node.js there`,
+      )
     const was = this.#known.get(entry.path)
     // An archive may name a file twice, and the first may have got hard links.
     const isRetained = was?.entry.type === entry.type && (was.pass < this.#pass || entry.type === 'directory')
@@ -135,5 +143,6 @@ export class RemoteIndex {
 }
 
 function isSame(a: Entry, b: Entry): boolean {
-  return (['mode', 'uid', 'gid', 'modifiedUs', 'sizeBytes', 'link'] as const).every((key) => a[key] === b[key])
+  const keys = ['mode', 'uid', 'gid', 'modifiedUs', 'sizeBytes', 'link'] as const
+  return keys.every((key) => a[key] === b[key]) && isDeepStrictEqual(a.attributes, b.attributes)
 }

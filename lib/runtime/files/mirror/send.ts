@@ -4,7 +4,6 @@
  */
 
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
-import type { ExtendedAttributes } from './attributes.js'
 import { displayPath, type FileExtent, isZero, type MirrorChange, PermanentMirrorError } from './changes.js'
 import { isOfDatabase } from './databases.js'
 import type { RemoteIndex } from './remote-index.js'
@@ -22,8 +21,6 @@ export interface MirrorSendOptions {
 interface Source {
   /** Other volumes that are mounted inside a root, by entry path. */
   readonly nestedMounts?: NestedMounts
-  /** ACLs are not copied. This has a warning about that, and mode masks with which nobody gains access without them. */
-  readonly attributes?: ExtendedAttributes
 }
 
 /**
@@ -46,7 +43,7 @@ export function* sendChanges(
   remote: RemoteIndex,
   options: MirrorSendOptions & Source = {},
 ): Generator<MirrorChange> {
-  const { isEarly, withExtents, nestedMounts, attributes } = options
+  const { isEarly, withExtents, nestedMounts } = options
   if (!roots.every((root) => existsSync(root))) throw new PermanentMirrorError('the data is missing')
   let totalBytes = 0
   const obsolete = new Set(isEarly ? remote.paths() : [])
@@ -70,7 +67,7 @@ export function* sendChanges(
     [...roots, ...(nestedMounts?.values() ?? [])].every(
       (root) => reliableCtimeSystems.has(statfsSync(root).type) && syncFileSystem(root),
     )
-  let [doneBytes, reportAtMs] = [0, 0]
+  let [doneBytes, reportAtMs, hasOtherAcls] = [0, 0, false]
   const progress = (moreBytes: number): readonly MirrorChange[] => {
     if (performance.now() < reportAtMs) return []
     reportAtMs = performance.now() + progressEveryMs
@@ -83,13 +80,13 @@ export function* sendChanges(
   yield* truncations
   for (const found of walkTrees(roots, nestedMounts)) {
     const { stats, usedBytes } = found
-    const mask = attributes?.masks.get(found.entry.path)
+    hasOtherAcls ||= found.hasOtherAcl
     yield* progress(0)
     const signature = found.entry.type === 'file' ? signatureOf(stats) : undefined
     // `readings` yields a file again if it was truncated while it was read. A later entry replaces an earlier one of the same
     // path, for a receiver and for tar alike.
     for (const reading of remote.isUnchanged(found.entry, signature) ? [] : found.readings()) {
-      const entry = mask === undefined ? reading.entry : { ...reading.entry, mode: reading.entry.mode & mask }
+      const { entry } = reading
       const extents = withExtents && entry.isSparse ? { extents: extentsOf(reading) } : undefined
       // Record the signature, with which the next pass can skip the file, only if any later write is sure to change it.
       const isSettled = isCtimeReliable && Number(stats.ctimeMs) < settledBeforeMs
@@ -103,7 +100,8 @@ export function* sendChanges(
     }
     doneBytes += usedBytes
   }
-  if (attributes?.warning !== undefined) yield { type: 'warning', text: attributes.warning }
+  if (hasOtherAcls)
+    yield { type: 'warning', text: 'the file system has ACLs of its own kind, such as those of NFS 4, which are not copied' }
   yield* remote.end(doneBytes)
 }
 

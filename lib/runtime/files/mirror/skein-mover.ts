@@ -10,7 +10,7 @@ import { once } from 'node:events'
 import { chmodSync, lstatSync, readdirSync, statfsSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
-import { type ExtendedAttributes, findAttributes } from './attributes.js'
+import { handlesAttributes } from './attributes.js'
 import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree, surveyDisk } from './disk.js'
@@ -27,7 +27,6 @@ const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
 const end: MirrorChange = { type: 'end', totalBytes: 0, changedBytes: 0 }
 const nestedMounts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
 const receiver = new MirrorReceiver(roots, nestedMounts)
-let attributes: ExtendedAttributes | undefined
 /** When this mover sends, its record of the receiver's files. */
 let remote = new RemoteIndex()
 let queueTail: Promise<unknown> = Promise.resolve()
@@ -77,10 +76,10 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChang
   if (command.type === 'list') return yield* receiver.inventory()
   if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)
   if (command.type === 'send') {
-    // Tasks are stopped or paused during the last pass, so it skips the search for ACLs if the previous pass found none.
-    if (command.isEarly || attributes === undefined || attributes.masks.size > 0)
-      attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...nestedMounts])
-    return yield* sendChanges(roots, remote, { ...command, nestedMounts, attributes })
+    // Managers recognise this text; see `model/legacy-text/transfer`, which the mover cannot import.
+    if (!handlesAttributes())
+      yield { type: 'warning', text: `ACLs and extended attributes are not kept, because Node.js on ${command.node} lacks node:ffi` }
+    return yield* sendChanges(roots, remote, { ...command, nestedMounts })
   }
   if (command.type === 'learn') remote = await RemoteIndex.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(inspectRoot))) }

@@ -14,6 +14,7 @@ import {
   readlinkSync,
   readSync,
 } from 'node:fs'
+import { readAttributes } from './attributes.js'
 import { displayPath, type Entry, mirrorBlockBytes, PermanentMirrorError, parentOf } from './changes.js'
 
 export interface FileRead {
@@ -26,6 +27,8 @@ export interface WalkedFile extends FileRead {
   readonly stats: BigIntStats
   /** The space that the content takes. */
   readonly usedBytes: number
+  /** It has an ACL that is not copied, as on NFS 4. */
+  readonly hasOtherAcl: boolean
   /**
    * Opens a file before it describes it, so that a removal or a rename no longer affects the content. Yields nothing if the file
    * has vanished, and another reading whenever it was truncated during the last one. @throws {PermanentMirrorError} if that never ends
@@ -74,12 +77,16 @@ function* visit(at: Buffer, path: string, tree: Tree): Generator<WalkedFile> {
     throw new PermanentMirrorError(`${displayPath(path)} is a device, which cannot be copied; remove it`)
   if (stats.isDirectory() && stats.dev !== tree.device)
     throw new PermanentMirrorError(`another file system is mounted at ${displayPath(path)}; unmount it`)
-  const entry = unlessGone(() => entryOf(at, path, stats, tree))
-  if (entry === undefined) return
+  const plain = unlessGone(() => entryOf(at, path, stats, tree))
+  if (plain === undefined) return
+  let hasOtherAcl = false
+  const entry = withAttributes(plain, at.toString('latin1'), () => {
+    hasOtherAcl = true
+  })
   const usedBytes = Math.min(entry.sizeBytes, Number(stats.blocks) * 512)
   const blocks = () => blocksAt(at, entry.sizeBytes)
   const readings = () => (entry.type === 'file' ? readingsOf(at, path, stats, tree) : [{ entry, blocks }])
-  yield { entry, stats, usedBytes, blocks, readings }
+  yield { entry, stats, usedBytes, hasOtherAcl, blocks, readings }
   const fd = entry.type === 'directory' ? unlessGone(() => openSync(at, O_RDONLY | O_NOFOLLOW | O_DIRECTORY)) : undefined
   if (fd === undefined) return
   try {
@@ -119,6 +126,11 @@ function entryOf(at: Buffer, path: string, stats: BigIntStats, { linked }: Tree)
   return { ...common, type: 'file', sizeBytes: Number(stats.size), isSparse: stats.blocks * 512n < stats.size }
 }
 
+function withAttributes(entry: Entry, file: string | number, onOtherAcl?: () => void): Entry {
+  const attributes = entry.type === 'hard-link' ? undefined : readAttributes(file, entry.path, onOtherAcl)
+  return attributes === undefined ? entry : { ...entry, attributes }
+}
+
 /** A new file may get the number of one that was removed during the walk. */
 function inodeOf({ dev, ino, birthtimeNs }: BigIntStats): string {
   return `${dev} ${ino} ${birthtimeNs}`
@@ -131,7 +143,8 @@ function* readingsOf(at: Buffer, path: string, listed: BigIntStats, tree: Tree):
   if (fd === undefined) return
   try {
     for (let count = 0; count < readingsMax; count++) {
-      const [entry, outcome] = [entryOf(at, path, fstatSync(fd, { bigint: true }), tree), { isShort: false }]
+      const entry = withAttributes(entryOf(at, path, fstatSync(fd, { bigint: true }), tree), fd)
+      const outcome = { isShort: false }
       yield { entry, blocks: () => blocksOf(fd, entry.sizeBytes, outcome) }
       if (!outcome.isShort) return
     }

@@ -7,6 +7,7 @@ import { createReadStream, existsSync, mkdirSync, readFileSync, symlinkSync, tru
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { createPeer, dockerDriver, type ServiceSpec } from '../../../../lib/index.js'
+import { readAttributes, writeAttributes } from '../../../../lib/runtime/files/mirror/attributes.js'
 import { enterLab, eventually, type TestEngine } from '../../../support/engine.js'
 import { cliFile, upInLab } from '../../../support/lab-peer.js'
 
@@ -128,7 +129,7 @@ t.test('an export fails if its volume is restored meanwhile', async (t) => {
 
 const needsAcls = { skip: !existsSync('/usr/bin/setfacl') && 'setfacl is not installed' }
 
-t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs that it leaves out", needsAcls, async (t) => {
+t.test("a move takes the image's VOLUME inside a mount along, and keeps ACLs", needsAcls, async (t) => {
   const mounts = [{ type: 'volume', source: 'outer', target: '/lib/db' } as const]
   const command = ['sh', '-c', 'cd /lib/db; echo start >> data/rows; cp data/rows seen; exec sleep 1000']
   const seenOn = (engine: TestEngine): string => sh('cat seen 2>&1 || true', pathOf(engine, 'outer'))
@@ -137,9 +138,13 @@ t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs
   await nodes.activate('w')
   await eventually('it has written', async () => seenOn(managerEngine) === 'start\n')
   sh('umask 77; touch é.pdf; setfacl -m u:33:rw é.pdf', pathOf(managerEngine, 'outer'))
-  t.match(await volumes.move('outer', 'w', wait), { omissions: [/ACLs or extended attributes of "\.\/é\.pdf" are not kept/] })
+  const attributes = { 'security.NTACL': 'a', 'trusted.gfid': 'b', 'user.owner': 'c' }
+  const file = (engine: TestEngine): string => Buffer.from(`${pathOf(engine, 'outer')}/é.pdf`).toString('latin1')
+  writeAttributes(file(managerEngine), '0', { ...readAttributes(file(managerEngine), '0'), ...attributes })
+  t.notOk((await volumes.move('outer', 'w', wait)).omissions?.length)
   await eventually('it goes on with its rows', async () => seenOn(workerEngine) === 'start\nstart\n')
-  t.equal(sh('stat -c %a é.pdf', pathOf(workerEngine, 'outer')), '600\n')
+  t.match(sh('getfacl -n é.pdf', pathOf(workerEngine, 'outer')), 'user:33:rw-\ngroup::---\nmask::rw-')
+  t.has(readAttributes(file(workerEngine), '0'), attributes)
   await services.remove('store')
 })
 

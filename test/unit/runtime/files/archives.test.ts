@@ -70,14 +70,12 @@ t.test('plain archives and exports of uploaded files are both imported into the 
   await t.rejects(importArchive(`${dir}/to`, plain, { isSent: true, top: { ...top, holds: 'one-file' } }), /a single file/)
 })
 
-t.test("an archive's ACLs cause a warning, and their mask does not become the group's permissions", async (t) => {
-  const binary = ['02000000', '01000600ffffffff', '0200060021000000', '04000400ffffffff', '10000600ffffffff'].join('')
+t.test("an archive's ACLs in text form cause a warning, and their mask does not become the group's permissions", async (t) => {
   // Columns: a pax attribute of a file with mode 660, its value, and the mode after the import. With an ACL, the group bits of a
   // mode are the ACL's mask, so the group's real permissions come from the ACL.
   for (const [key, value, mode] of [
     ['acl.access', 'user::rw-\nuser:www:rw-\ngroup::---\nmask::rw-\nother::---\n', 0o600],
-    ['xattr.system.posix_acl_access', Buffer.from(binary, 'hex').toString('latin1'), 0o640],
-    ['xattr.user.origin', 'web', 0o660],
+    ['xattr.com.apple.quarantine', 'web', 0o660],
   ] as const) {
     const header = headerOf({
       path: 'f',

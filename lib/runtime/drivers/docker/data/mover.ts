@@ -37,8 +37,10 @@ export interface MoverDeps {
 }
 
 const startWithinMs = 60_000
-/** Node cannot sync a file system, create a named pipe or read an ACL. */
-const tools = ['sync', 'mkfifo', 'tar']
+/** Node cannot sync a file system or create a named pipe. */
+const tools = ['sync', 'mkfifo']
+/** The mover needs `node:ffi` for extended attributes. The first releases that have it require this flag. */
+const nodeFlags = ['--experimental-ffi'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag))
 
 export class DataMover {
   readonly #socket: string
@@ -173,7 +175,7 @@ async function bodyOf(
     }),
   ]
   return {
-    Cmd: [process.execPath, '/skein/program/skein-mover.js', '/skein/socket/s', ...roots.map((root) => root.replace(/\/$/, ''))],
+    Cmd: [process.execPath, ...nodeFlags, '/skein/program/skein-mover.js', '/skein/socket/s', ...roots.map((root) => root.replace(/\/$/, ''))],
     Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16', `GRAFTS=${JSON.stringify(nestedMounts)}`],
     StopSignal: 'SIGKILL',
     HostConfig: {
@@ -183,7 +185,8 @@ async function bodyOf(
       NetworkMode: 'none',
       ReadonlyRootfs: true,
       CapDrop: ['ALL'],
-      CapAdd: isRead ? ['DAC_OVERRIDE'] : ['DAC_OVERRIDE', 'CHOWN', 'FOWNER', 'FSETID'],
+      // Without SYS_ADMIN, Linux hides the extended attributes `trusted.*`, and refuses to set `security.*`.
+      CapAdd: ['DAC_OVERRIDE', 'SYS_ADMIN', ...(isRead ? [] : ['CHOWN', 'FOWNER', 'FSETID', 'SETFCAP'])],
       SecurityOpt: ['label=disable', 'no-new-privileges'],
       LogConfig: { Type: 'json-file' },
     },
