@@ -20,6 +20,8 @@ export {
 export type { AnySnapshot, SnapshotChunks } from './base/machines/snapshot-chunks.js'
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
+export { openBackup } from './features/rebuild/open-backup.js'
+export type { BackupFile, BackupPath, BackupVolume, FetchedFiles, OpenBackup } from './protocol/contract/data/backup-files.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
 export type { BackupMode, MountBackup } from './model/data/backup-mode.js'
 export type { DataFate, DataOperation, Fate } from './model/data/fates.js'
@@ -222,6 +224,7 @@ export type {
   RebuildPlan,
   RebuildStatus,
   Rebuilds,
+  RestoreVolumeOptions,
   RestoreVolumesOptions,
   StackPlacement,
   VolumePlacement,

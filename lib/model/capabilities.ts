@@ -121,6 +121,8 @@ export const capabilities = {
   jobFlows: 11,
   /** Groups of jobs take turns, and a retried job counts its attempts afresh. */
   jobTurns: 11,
+  /** Compose files in backups. */
+  composeFiles: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

@@ -19,7 +19,7 @@ export const areas = [
   [
     'operation',
     'Nodes, certificates and backups',
-    'Nodes serveDashboard dashboardHandler queueMetrics Status Authority Tokens Level Diagnosis BugReport ProblemList Webhooks BackupOptions writeBackup restoreBackup Backups listBackups verifyBackup restoreRun Rebuilds',
+    'Nodes serveDashboard dashboardHandler queueMetrics Status Authority Tokens Level Diagnosis BugReport ProblemList Webhooks BackupOptions writeBackup restoreBackup Backups listBackups verifyBackup openBackup restoreRun Rebuilds',
   ],
   ['teams', 'Namespaces, access keys and the audit trail', 'Namespaces AuditEntry'],
   [

@@ -54,6 +54,7 @@ export interface BackupRunInfo {
   readonly withoutData: readonly string[]
   /** The project files that the run holds. */
   readonly files?: readonly (StackRef & { readonly path: string })[]
+  readonly composeFiles?: BackupRunInfo['files']
 }
 
 /**
@@ -155,7 +156,7 @@ export class RestoredTables {
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
       tables.write({ kind: 'volume', key: record.name, record })
     if (run !== undefined) markVolumesLost(tables, run)
-    if (run !== undefined) awaitRebuild(tables, run.files ?? [])
+    if (run !== undefined) awaitRebuild(tables, run.files ?? [], run.composeFiles)
     const others = this.#nodes.filter(({ name }) => name !== this.#firstManager.node.name)
     const nodes = run === undefined ? this.#nodes : this.#nodes.filter((node) => !others.includes(node))
     const ops = bootstrapOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#firstManager)

@@ -5,7 +5,7 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { restoredArchive } from '../backup/command-archive.js'
-import type { ManifestVolume } from '../backup/off-site/manifest.js'
+import type { ManifestVolume, SavedFiles } from '../backup/off-site/manifest.js'
 import { openTarget } from '../backup/off-site/open-target.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
 import type { BackupRunInfo } from '../backup/restored-tables.js'
@@ -40,8 +40,8 @@ export function importedAs({ namespace, name, binding }: ManifestVolume): string
   return namespace === undefined ? binding : name
 }
 
-export function skippedBackupWarnings({ name, passedOver }: OpenedBackup): readonly string[] {
-  return passedOver.map((newer) => `the newer backup ${newer.name} is ${newer.state}, so ${name} is restored`)
+export function skippedBackupWarnings({ name, passedOver }: OpenedBackup, use = 'restored'): readonly string[] {
+  return passedOver.map((newer) => `the newer backup ${newer.name} is ${newer.state}, so ${name} is ${use}`)
 }
 
 /** What an operator should know before a new cluster is bootstrapped from the backup. */
@@ -59,6 +59,7 @@ export function warningsOf(run: OpenedBackup): readonly string[] {
 
 export function backupRunInfoOf({ name, manifest }: OpenedBackup, isRehearsal: boolean): BackupRunInfo {
   const volumes = manifest.volumes.map(({ binding, nodeName }) => ({ binding, nodeName }))
-  const files = (manifest.files ?? []).map(({ stack, namespace, path }) => ({ stack, ...inNamespace(namespace), path }))
-  return { run: name, isRehearsal, volumes, files, withoutData: manifest.withoutData }
+  const pathOf = ({ stack, namespace, path }: SavedFiles) => ({ stack, ...inNamespace(namespace), path })
+  const [files, composeFiles] = [(manifest.files ?? []).map(pathOf), manifest.composeFiles?.map(pathOf)]
+  return { run: name, isRehearsal, volumes, files, ...(composeFiles && { composeFiles }), withoutData: manifest.withoutData }
 }

@@ -140,8 +140,9 @@ function placeStacks(view: StoreView, lost: readonly Group[], sites: readonly Si
     if (site !== undefined) reserve(site, stackGroup)
     const reasons = [...new Set(sites.slice(0, reasonsMax).map(blockerAt))].join('; ')
     const why = `no node can take it: ${reasons}; fix that, or choose one with \`${stackMoveCommand(stack)}\``
+    const files = [...(stack.inBackup ?? []), ...(stack.composeFiles ?? [])]
     const outcome = site === undefined ? { why } : { to: site.node.name }
-    return { name: stack.stack, ...inNamespace(stack.namespace), from: stack.node, files: stack.inBackup ?? [], ...outcome }
+    return { name: stack.stack, ...inNamespace(stack.namespace), from: stack.node, files, ...outcome }
   })
 }
 

@@ -3,14 +3,16 @@
  * "run". The client streams it to the stack's node, but only if it is missing there.
  */
 
+import { isSkeinError, messageOf } from '../../base/errors.js'
 import { type ClientCalls, callsOver } from '../../control/client/calls.js'
 import { callerIn } from '../../control/client/namespaces.js'
-import { namespaceOf } from '../../model/tenants/namespace.js'
-import { feedBytesMax } from '../../protocol/contract/data/transfers.js'
+import { warnerOf } from '../../model/call-warnings.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+import { feedBytesMax, type ImportCall } from '../../protocol/contract/data/transfers.js'
 import { framesOf } from '../../runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
-import type { SavedFiles } from '../backup/off-site/manifest.js'
+import { type SavedFiles, savedPathsOf } from '../backup/off-site/manifest.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
 
 /** The timeout of each call. It is long because the last one waits for the node's disk. */
@@ -52,4 +54,29 @@ export async function restoreFiles(
   // Empty data marks the end.
   await call('stacks.feedFiles', { stack, path, offset, data: new Uint8Array() }, step)
   return { node, isWritten: true }
+}
+
+/**
+ * Restores the paths that their stacks lack after the loss of a node. A failure is only a warning, so that volumes still return.
+ * @param isWanted Selects among the backup's project files and Compose files.
+ */
+export async function restoreAwaited(
+  calls: ClientCalls,
+  run: OpenedBackup,
+  isWanted: (files: SavedFiles) => boolean,
+  { to, signal, onWarning }: ImportCall,
+): Promise<void> {
+  // The leader asks for a Compose file only while the node has none, so the first one decides for the others of its stack.
+  const begun = new Set<string>()
+  for (const files of savedPathsOf(run.manifest).filter(isWanted)) {
+    const [stack, warn] = [qualifiedName(files, files.stack), warnerOf({ onWarning }, 'files')]
+    try {
+      const { isWritten } = await restoreFiles(calls, run, files, { to, isNamed: begun.has(stack), signal, warn })
+      if (isWritten && run.manifest.composeFiles?.includes(files)) begun.add(stack)
+    } catch (error) {
+      // A volume may go into a cluster that lacks the stack.
+      const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
+      if (!isAbsent) warnerOf({ onWarning }, 'backup')(`the project path ${files.path} is not restored: ${messageOf(error)}`)
+    }
+  }
 }

@@ -3,37 +3,41 @@
  * it into the cluster. Loaded on first use.
  */
 
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
-import { slotVolumeOf, withoutEngineName } from '../../model/data/slot-volume.js'
-import { matchesSourceName, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
+import { volumeNameForm } from '../../model/data/mount.js'
+import { matchesSourceName, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import { listenerOf } from '../../model/options.js'
+import { invalidOption, listenerOf } from '../../model/options.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { sharedOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
+import type { RestoreVolumeOptions } from '../../protocol/contract/data/rebuild.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
-import { type BackupManifest, labelOf, type ManifestVolume, type SavedFiles } from '../backup/off-site/manifest.js'
+import { type BackupManifest, labelOf, type SavedFiles, savedPathsOf } from '../backup/off-site/manifest.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
+import { destinationOf, findVolume, isNamed } from './find-volume.js'
 import { openNewestWith } from './newest-with-volume.js'
-import { archiveOf, importedAs, openSource, skippedBackupWarnings } from './open-source.js'
-import { restoreFiles } from './restore-files.js'
+import { archiveOf, openSource, skippedBackupWarnings } from './open-source.js'
+import { restoreAwaited, restoreFiles } from './restore-files.js'
 
 export async function restoreVolume(
   deps: ClientDeps & { readonly namespace?: string | undefined },
   name: string,
   source: RunSource,
-  o: ImportCall = {},
+  options: RestoreVolumeOptions = {},
 ): Promise<VolumeTransfer> {
   const { cluster, call, clock, namespace: named } = deps
-  warnOfUnknownOptions('rebuild.restoreVolume', o, ['to', 'force', 'wait', 'onProgress', 'onBytes', ...sharedOptions], {
+  warnOfUnknownOptions('rebuild.restoreVolume', options, ['as', 'to', 'force', 'wait', 'onProgress', 'onBytes', ...sharedOptions], {
     ignored: ['outsideLinks'],
   })
+  const [{ as: _, ...o }, newName] = [options, options.as]
   const signal = o.signal ?? source.signal
+  if (newName !== undefined) await rejectUsedName(deps, newName, { ...o, signal })
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
-  const filesIn = ({ files = [] }: BackupManifest) => files.filter((each) => namespaceOf(each) === namespace)
+  const filesIn = (manifest: BackupManifest) => savedPathsOf(manifest).filter((each) => namespaceOf(each) === namespace)
   const warn = warnerOf(o, 'backup')
   const wanted = {
     cluster: (await call('status', {}, { signal })).cluster,
@@ -54,6 +58,8 @@ export async function restoreVolume(
     openNewestWith(target, opener, wanted),
   )
   const files = filesIn(run.manifest).find(({ path }) => path === name)
+  if (files !== undefined && newName !== undefined)
+    throw invalidOption('as', `as: ${name} is a project path, not a volume; fetch it with \`skein backups get\``, newName)
   if (files !== undefined) return await restorePath(deps, run, files, { ...o, ...listenerOf(o), signal })
   const { volumes, misplaced = [] } = run.manifest
   // A misplaced archive would put a database in the wrong directory, so it is used only if the user has named the backup.
@@ -62,22 +68,27 @@ export async function restoreVolume(
   for (const text of [...skippedBackupWarnings(run), ...holder.omissions]) warn(text)
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
-  for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
-    await restoreAwaited(deps, run, each, { ...o, ...listenerOf(o), signal })
+  const isOfItsStack = (each: SavedFiles): boolean =>
+    namespaceOf(each) === namespace && each.services.some((own) => volume.services.includes(own))
+  if (newName === undefined) await restoreAwaited(deps, run, isOfItsStack, { ...o, ...listenerOf(o), signal })
   const archive = archiveOf(run, holder, signal, warn)
   // Symlinks that point outside the volume are allowed, because the tasks created them.
-  return await cluster.volumes.import(destinationOf(volume), archive, { ...o, ...listenerOf(o), signal, outsideLinks: true })
+  return await cluster.volumes.import(newName ?? destinationOf(volume), archive, { ...o, ...listenerOf(o), signal, outsideLinks: true })
 }
 
-/** Restores project files that the volume's stack is waiting for. A failure never prevents the restore of the volume. */
-async function restoreAwaited(deps: ClientDeps, run: OpenedBackup, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
-  try {
-    await restoreFiles(deps, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
-  } catch (error) {
-    // The volume may go into a cluster that lacks the stack.
-    const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
-    if (!isAbsent) warnerOf({ onWarning }, 'backup')(`the project path ${files.path} is not restored: ${messageOf(error)}`)
-  }
+/**
+ * An import would fill an empty volume, or one whose node is down, and would restart its tasks. The import itself refuses a volume
+ * that another program has created on the node.
+ */
+async function rejectUsedName({ cluster }: ClientDeps, name: string, { force, signal }: ImportCall): Promise<void> {
+  if (typeof name !== 'string' || !volumeNameForm.test(name))
+    throw invalidOption('as', 'as: expected a volume name of 2 to 255 letters, digits, -, _ and .', name)
+  if (force) throw invalidOption('force', 'force: a restore under another name never replaces data', force)
+  const [volumes, services] = await Promise.all([cluster.volumes.list({ signal }), cluster.services.list({}, { signal })])
+  const user = services.items.find(({ spec }) => spec.task.mounts?.some((each) => each.type === 'volume' && each.source === name))
+  if (user === undefined && !volumes.items.some((each) => each.name === name)) return
+  const message = `the name ${name} is in use${user === undefined ? '' : ` by the service ${user.name}`}; choose another`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name })
 }
 
 /** No transfer is recorded for project files, so the result only describes what was done. */
@@ -99,43 +110,3 @@ async function restorePath(deps: ClientDeps, run: OpenedBackup, files: SavedFile
   return { id: run.name, kind: 'restore', volumes: [path], ...ends, phase: 'done', ...sizes, reason: '', startedAt }
 }
 
-/** The named entry, and the entry whose archive holds its data. Pure. */
-export function findVolume(
-  { run, volumes, missing, skipped }: Pick<BackupManifest, 'run' | 'volumes' | 'missing' | 'skipped'>,
-  namespace: string,
-  name: string,
-): readonly [ManifestVolume, ManifestVolume] {
-  const own = volumes.filter((each) => namespaceOf(each) === namespace)
-  const named = own.filter((each) => isNamed(each, name))
-  // Replicas that share a directory on one node have one archive, so there is nothing to choose.
-  const [volume, ...others] = named.filter(({ heldBy }) => !named.some(({ binding }) => binding === heldBy))
-  if (volume === undefined) {
-    const available = listOf(own.map((each) => each.name)) || 'none'
-    const label = labelOf({ ...inNamespace(namespace), name })
-    const reason = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
-    const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${reason ?? `it has ${available}`}. \`skein backups ls\` lists the other backups`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'volume', ref: name })
-  }
-  if (others.length > 0) {
-    const candidates = [volume, ...others].map((each) => each.name)
-    const message = `the backup ${run} has ${name} for several slots; name one of ${listOf(candidates)}`
-    throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: name, candidates })
-  }
-  const holder = volumes.find(({ binding }) => binding === volume.heldBy) ?? volume
-  if (sourceOf(holder.binding) === sourceOf(volume.binding)) return [volume, holder]
-  const message = `${name} is inside ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
-}
-
-/**
- * The data of an image's VOLUME goes into the volume that its replica has now, which need not be the one that was saved. A global
- * service has one on each node, and only the full name tells them apart.
- */
-export function destinationOf(volume: ManifestVolume): string {
-  const name = importedAs(volume)
-  return slotVolumeOf(name)?.slot === 0 ? name : withoutEngineName(name)
-}
-
-function isNamed(volume: ManifestVolume, name: string): boolean {
-  return [importedAs(volume), destinationOf(volume)].includes(name) || matchesSourceName(volume.binding, name)
-}

@@ -19,9 +19,10 @@ import type {
   StackPlacement,
   VolumePlacement,
 } from '../../protocol/contract/data/rebuild.js'
+import { type SavedFiles, savedPathsOf } from '../backup/off-site/manifest.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
 import { archiveOf, importedAs, openSource } from './open-source.js'
-import { restoreFiles } from './restore-files.js'
+import { restoreAwaited, restoreFiles } from './restore-files.js'
 
 /** Each plan starts a container on every node, so the pause grows while nothing changes. A new node waits this long at most. */
 const pauseMs = { first: 500, most: 10_000 }
@@ -96,6 +97,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     followsStacks = first.length > 0
     // Left-over data belonged to removed replicas, so no task waits for it.
     const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
+    if (run !== undefined && (awaited.length === 0 || (due.length === 0 && !wait))) await restoreFilesOfDownStacks(flow, run, stacks)
     if (run === undefined || awaited.length === 0) return restored
     if (due.length === 0 && !wait) throw notRestoredError(awaited, failures)
     if (due.length === 0) await sleepWithinDeadline(Math.min(pauseMs.most, pauseMs.first * 2 ** idle))
@@ -131,6 +133,12 @@ async function awaitNodes(flow: Workflow, least: number, rest: (ms: number) => P
   }
 }
 
+/** A stack that is down has no node until its volumes are back, and no record of the files that it lacks. So these come last. */
+async function restoreFilesOfDownStacks(flow: Workflow, run: OpenedBackup, waiting: readonly StackPlacement[]): Promise<void> {
+  const isSettled = (files: SavedFiles) => !waiting.some(({ name, namespace }) => name === files.stack && namespace === files.namespace)
+  await restoreAwaited(flow.calls, run, isSettled, flow.call)
+}
+
 /** A stack gets its node first, and then its project files. */
 function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
   const { name, from, to = '' } = stack
@@ -142,7 +150,7 @@ function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
     return [{ volume: { ...stack, name: `stack ${name}` }, restore }]
   }
   const restore: Step['restore'] = async (flow, run, { name: path }) => {
-    const saved = run.manifest.files?.find(
+    const saved = savedPathsOf(run.manifest).find(
       (each) => each.namespace === stack.namespace && each.stack === name && each.path === path,
     )
     if (saved === undefined) throw notInBackupError(path)

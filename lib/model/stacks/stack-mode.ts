@@ -13,6 +13,8 @@ export const modeLabels = {
   node: 'skein.stack.node',
   /** The project directory on that node. Absent if the stack was only deployed from other machines. */
   dir: 'skein.stack.dir',
+  /** A JSON list of the files in that directory that the deploy has read, without the usual Compose files and `.env`. */
+  files: 'skein.stack.files',
   /** Marks a service whose file names the stack's node in a constraint. It stays there when the stack moves. */
   pinned: 'skein.stack.pinned',
   /** Marks a service whose files were read by Compose's rules, in either mode. The value is Compose's name for the project. */

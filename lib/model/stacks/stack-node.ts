@@ -19,6 +19,8 @@ export interface StackNode extends StackRef {
   readonly awaited: readonly string[]
   /** After disaster recovery: those of `awaited` that the backup holds. Absent once the stack has its node and these files. */
   readonly inBackup?: readonly string[]
+  /** After disaster recovery: the Compose files that have yet to return from the backup. No task waits for them. */
+  readonly composeFiles?: readonly string[]
   /** The project files that the last backup could not read. */
   readonly unsaved: readonly { readonly path: string; readonly why: string }[]
 }

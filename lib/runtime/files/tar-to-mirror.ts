@@ -117,7 +117,8 @@ export async function* changesOfTar(
   yield* remote.end(totalBytes)
 }
 
-async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<ArchiveItem> {
+/** The archive's entries, with paths that stay inside the volume. @throws {PermanentMirrorError} */
+export async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<ArchiveItem> {
   for await (const read of readTar(verifyTarChecksum(archive))) yield { entry: entryOf(read), read }
 }
 
@@ -169,7 +170,7 @@ function leadsOutside(path: string, links: ReadonlyMap<string, string>, top: str
 }
 
 /** Cuts a file into `[offset, bytes]` blocks of `mirrorBlockBytes`, with zeros for the holes of a sparse file. */
-async function* blocksOf({ content, sparse }: ReadEntry, sizeBytes: number): AsyncGenerator<readonly [number, Buffer]> {
+export async function* blocksOf({ content, sparse }: ReadEntry, sizeBytes: number): AsyncGenerator<readonly [number, Buffer]> {
   const extents = (sparse?.extents ?? [[0, sizeBytes]]).values()
   let [blockAt, at, left] = [0, 0, 0]
   let block: Buffer | undefined

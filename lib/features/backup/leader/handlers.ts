@@ -26,7 +26,7 @@ import { deletedBindings, deletionWarning } from './deleted-data.js'
 import { hasImagePaths } from './image-paths.js'
 import { omissionsOf } from './left-out.js'
 import { describeBindings, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
-import { archiveFiles, plannedFiles } from './project-files.js'
+import { archiveFiles, findComposeFiles, plannedFiles, plannedProjects } from './project-files.js'
 import type { BackupRunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
@@ -42,6 +42,7 @@ export function offSiteHandlers(
     async *'backups.data'({ name, mustCopy }, { signal }) {
       yield* data.read(name, mustCopy, signal)
     },
+    'backups.composeFiles': (stack) => findComposeFiles(deps, stack),
     async *'backups.files'(files, { signal }) {
       if (!deps.leading()) throw deps.notLeader()
       yield* archiveFiles(deps, files, AbortSignal.any([deps.term(), signal ?? []].flat()))
@@ -102,7 +103,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
   }
   const names = savedBindings(view).filter((name) => !deleted.includes(name))
   const skipped = skippedData(view)
-  const files = plannedFiles(view)
+  const [files, projects] = [plannedFiles(view), plannedProjects(view)]
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
@@ -129,5 +130,6 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
     pauses: pausedTasks(view, names),
     leftOut: omissionsOf(view, imagePaths).map(({ isWritten: _, ...omission }) => omission),
     ...(files.length > 0 && { files }),
+    ...(projects.length > 0 && { projects }),
   }
 }

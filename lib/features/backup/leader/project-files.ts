@@ -1,34 +1,31 @@
 /**
  * Backs up project files: the host paths of a Compose-mode stack's project that its services mount read-only. The leader decides
  * which to save, and reads them from the stack's node. Unreadable files of a stack that is up are listed as a problem. Those of
- * a stack that is down make the backup incomplete.
+ * a stack that is down make the backup incomplete. A project's Compose files are read in the same way.
  */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { supports } from '../../../model/capabilities.js'
 import { checksumOfFiles, knownBackups } from '../../../model/data/known-backups.js'
 import { isWithin } from '../../../model/data/transfer.js'
-import { dataOf } from '../../../model/data/volume.js'
-import { modeLabels } from '../../../model/stacks/stack-mode.js'
-import { composeStackOf, type StackNode, type StackRef } from '../../../model/stacks/stack-node.js'
-import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
-import type { FilesItem, LeftOut, RunFiles } from '../../../protocol/contract/data/off-site.js'
+import type { StackNode, StackRef } from '../../../model/stacks/stack-node.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { FilesItem, LeftOut, RunFiles, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import {
-  composeStacks,
-  membersOf,
   type ProjectPath,
-  projectPathsAmong,
   projectPathsOf,
   stackNodeOf,
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
-import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../../runtime/files/mirror-to-tar.js'
 import { readFiles, stateOfFiles } from '../../volumes/stacks/read-files.js'
-import { plannedIn } from '../../volumes/transfers/adopt.js'
+import { presentFiles, projectsIn, unmountedPath } from '../../volumes/stacks/projects.js'
+import { transferError } from '../../volumes/transfers/begin.js'
 import { throwIfAborted } from '../off-site/target.js'
 
 const reasonCharsMax = 300
@@ -59,32 +56,38 @@ export function plannedFiles(view: StoreView): readonly RunFiles[] {
 }
 
 function savedPaths(view: StoreView): readonly SavedPath[] {
-  const mounted = composeStacks(view).flatMap((stack) => {
-    const services = membersOf(view, stack).map(({ spec }) => spec.name)
-    return projectPathsOf(view, stack).map((project) => ({ stack, project, services }))
-  })
+  const all = projectsIn(view).flatMap(({ mounted, composePaths: _, ...rest }) => mounted.map((project) => ({ ...rest, project })))
   const isMounted = ({ stack, project }: SavedPath): boolean =>
-    mounted.some((each) => stackKey(each.stack) === stackKey(stack) && isWithin(project.path, each.project.path))
-  return [...mounted, ...pathsOfRemoved(view).filter((each) => !isMounted(each))]
+    all.some((each) => !each.isDown && stackKey(each.stack) === stackKey(stack) && isWithin(project.path, each.project.path))
+  return all.filter((each) => !each.isDown || !isMounted(each))
 }
 
-/** `compose down` keeps a stack's volumes in backups, and so the project files that its services need with them. */
-function pathsOfRemoved(view: StoreView): readonly SavedPath[] {
-  const removed = [...view.retainedServices()].flatMap(({ removed, stack, namespace }) => {
-    if (removed === undefined || composeStackOf(removed) === undefined) return []
-    const service = { id: '', spec: removed, ...inNamespace(namespace) }
-    return { of: { stack, ...inNamespace(namespace) }, service, spec: plannedIn(view, namespaceOf(service), '', removed).spec }
-  })
-  return [...new Map(removed.map(({ of }) => [stackKey(of), of]))].flatMap(([key, of]) => {
-    const own = removed.filter((each) => stackKey(each.of) === key)
-    // The services are gone, so look up the volumes of replica 1 without a service id.
-    const data = own.flatMap(({ spec }) => dataOf(spec, '', 1)).find(({ name }) => view.volume(name)?.hasData)
-    if (data === undefined) return []
-    const node =
-      stackNodeOf(view, of)?.node ?? volumeOwnerOf(view, data.name)?.nodeName ?? own[0]?.spec.labels[modeLabels.node] ?? ''
-    const services = own.map(({ spec }) => spec.name)
-    return projectPathsAmong(own).map((project) => ({ stack: { ...of, node }, project, services, isDown: true as const }))
-  })
+/** The stacks whose Compose files a backup saves. */
+export function plannedProjects(view: StoreView): NonNullable<RunPlan['projects']> {
+  const projects = supports(view.cluster, 'composeFiles') ? projectsIn(view) : []
+  return projects
+    .filter(({ stack }, at) => projects.findIndex((each) => stackKey(each.stack) === stackKey(stack)) === at)
+    .flatMap(({ stack: { stack, namespace }, services, composePaths }) =>
+      composePaths.length === 0 ? [] : { stack, ...inNamespace(namespace), services },
+    )
+}
+
+/** @throws {SkeinError} if the stack's node cannot be asked */
+export async function findComposeFiles(deps: FeatureDeps, of: StackRef): Promise<readonly string[]> {
+  const view = deps.store.view()
+  const project = projectsIn(view).find(({ stack }) => stackKey(stack) === stackKey(of))
+  if (project === undefined) return []
+  const node = view.nodeByName(project.stack.node)
+  // A stack of processes may be on a node without an engine.
+  if (node?.state === 'ready' && absenceOf(node) !== undefined) return []
+  const absence = node === undefined ? `${project.stack.node} is gone` : absenceOf(node)
+  if (node === undefined || absence !== undefined) throw transferError(absence ?? '')
+  return await presentFiles(deps, node.id, project.composePaths)
+}
+
+function composeFileAt(view: StoreView, of: StackRef, path: string): SavedPath | undefined {
+  const found = projectsIn(view).find(({ stack, composePaths }) => stackKey(stack) === stackKey(of) && composePaths.includes(path))
+  return found && { ...found, project: unmountedPath(path) }
 }
 
 /** The mounts of the project files that the last backup could not read. Pure. */
@@ -107,7 +110,9 @@ export async function* archiveFiles(
   signal: AbortSignal,
 ): AsyncGenerator<FilesItem> {
   const { store } = deps
-  const found = savedPaths(store.view()).find((each) => stackKey(each.stack) === stackKey(of) && each.project.path === path)
+  const found =
+    savedPaths(store.view()).find((each) => stackKey(each.stack) === stackKey(of) && each.project.path === path) ??
+    composeFileAt(store.view(), of, path)
   const { stack, project, isDown } = found ?? {}
   if (stack === undefined || project === undefined)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${path} is no longer mounted`, { kind: 'volume', ref: path })
@@ -132,7 +137,7 @@ export async function* archiveFiles(
     throwIfAborted(signal)
     why = `the project path ${path} cannot be read: ${messageOf(error).slice(0, reasonCharsMax).toWellFormed()}`
   }
-  if (!isDown && why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
+  if (!isDown && project.mounts.length > 0 && why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
     await store.submit([{ op: 'stackNode.filesRead', ...of, path, ...(why && { why }) }], { by: 'leader', signal })
   yield why === undefined
     ? { type: 'archived', omissions }

@@ -66,6 +66,8 @@ export const readManifest = object({
    */
   misplaced: optional(array(volume)),
   files: optional(array(files)),
+  /** The Compose files, `.env` and the files that they refer to. No task mounts them. */
+  composeFiles: optional(array(files)),
   withoutData: array(string),
   /** The volumes that could not be saved. Any entry makes the backup incomplete. */
   missing: array(object({ ...named, binding: string, why: string })),
@@ -114,8 +116,14 @@ export function objectSizesOf(stream: ManifestStream): readonly (readonly [name:
   return objectsOf(stream).map((name, at) => [name, sealBytes + Math.min(objectBytes, storedBytes - at * objectBytes)])
 }
 
-export function streamsOf({ state, volumes, misplaced = [], files = [] }: BackupManifest): readonly ManifestStream[] {
-  return [state, ...[...volumes, ...misplaced, ...files].flatMap(({ archive }) => archive ?? [])]
+/** The project files and the Compose files. */
+export function savedPathsOf({ files = [], composeFiles = [] }: BackupManifest): readonly SavedFiles[] {
+  return [...files, ...composeFiles]
+}
+
+export function streamsOf(manifest: BackupManifest): readonly ManifestStream[] {
+  const { state, volumes, misplaced = [] } = manifest
+  return [state, ...[...volumes, ...misplaced, ...savedPathsOf(manifest)].flatMap(({ archive }) => archive ?? [])]
 }
 
 export function labelOf(data: InNamespace & { readonly name: string }): string {
@@ -144,6 +152,7 @@ export function completeRun(manifest: BackupManifest, sizeBytes: number): Backup
       sizeBytes,
       volumes: volumes.map(labelOf),
       ...presentProjectFiles(manifest.files),
+      ...(manifest.composeFiles && { composeFiles: manifest.composeFiles.map((each) => qualifiedName(each, each.path)) }),
       leftOut,
       ...(skipped && { skipped }),
       warnings,

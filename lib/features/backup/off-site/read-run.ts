@@ -21,6 +21,7 @@ import {
   parseHeadLine,
   readManifest,
   type SavedFiles,
+  savedPathsOf,
   sealBytes,
   streamsOf,
 } from './manifest.js'
@@ -90,7 +91,7 @@ export async function verifyRun(target: ObjectStore, o: OpenOptions): Promise<Ba
     for await (const _ of state(o.signal));
     for (const each of [...manifest.volumes, ...(manifest.misplaced ?? [])])
       if (each.archive) for await (const _ of volume(each, o.signal));
-    for (const each of manifest.files ?? []) for await (const _ of files(each, o.signal));
+    for (const each of savedPathsOf(manifest)) for await (const _ of files(each, o.signal));
     if (run.objects.has(damagedName)) await target.delete(mark, o.signal)
     const newer = passedOver.map((each) => `the newer backup ${each.name} is ${each.state}`)
     return completeRun({ ...manifest, warnings: [...manifest.warnings, ...newer] }, run.sizeBytes)
@@ -203,7 +204,7 @@ async function open(
   const manifest = readManifest(JSON.parse(Buffer.from(await read(run.manifest ?? '', '', o.signal)).toString()), 'manifest')
   const partOf = (stream: ManifestStream): string => {
     const volume = [...manifest.volumes, ...(manifest.misplaced ?? [])].find(({ archive }) => archive === stream)
-    const files = manifest.files?.find(({ archive }) => archive === stream)
+    const files = savedPathsOf(manifest).find(({ archive }) => archive === stream)
     return `(a part of ${volume ? labelOf(volume) : (files?.path ?? "the cluster's state")}) `
   }
   // The listing shows most losses before a restore has begun.

@@ -212,15 +212,17 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   await Promise.all(writers.map((own) => work(own).catch((error: unknown) => failed.abort(error))))
   if (failed.signal.aborted) throw failed.signal.reason
   const { files, unsaved, lacking, omissions } = await saveProjectFiles(outer, writer, second.files ?? [])
+  const compose = await saveComposeFiles(outer, writer, second.projects ?? [])
   return {
     volumes: [...saved.values()].sort((a, b) => a.group - b.group),
     ...(misplaced.length > 0 && { misplaced }),
     ...(files.length > 0 && { files }),
+    ...(compose.files.length > 0 && { composeFiles: compose.files }),
     withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
     missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)).concat(lacking),
     leftOut: [...leftOutBy(second), ...unsaved],
     ...(skipped && { skipped }),
-    warnings: [...warnings, ...omissions],
+    warnings: [...warnings, ...omissions, ...compose.warnings],
   }
 }
 
@@ -264,6 +266,27 @@ async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, plann
     deps.emit?.({ type: 'saved', volume: labelOf({ ...path, name: path.path }), sizeBytes: archive.sizeBytes })
   }
   return { files, unsaved, lacking, omissions }
+}
+
+/** No task needs these files, so one that cannot be read causes only a warning. */
+async function saveComposeFiles(deps: BackupRunDeps, writer: ObjectWriter, projects: NonNullable<RunPlan['projects']>) {
+  const [files, warnings] = [[] as SavedFiles[], [] as string[]]
+  for (const { services, ...of } of projects) {
+    const label = labelOf({ ...of, name: of.stack })
+    const head = () => headOf('backups.run', { signal: deps.signal, deadlineMs: 120_000 })
+    const paths = await readWithRetries(deps, writer, () => deps.caller.call('backups.composeFiles', of, head())).catch(
+      (error: unknown) => {
+        throwIfAborted(deps.signal)
+        warnings.push(`the backup lacks the Compose files of ${label}: ${messageOf(error)}`)
+        return []
+      },
+    )
+    const mounts = [{ service: of.stack, mount: '' }]
+    const saved = await saveProjectFiles(deps, writer, paths.map((path) => ({ ...of, path, services, mounts })))
+    files.push(...saved.files)
+    warnings.push(...saved.omissions, ...saved.unsaved.map(({ why }) => `the backup lacks a Compose file of ${label}: ${why}`))
+  }
+  return { files, warnings }
 }
 
 async function saveGroup(

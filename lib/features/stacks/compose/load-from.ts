@@ -93,7 +93,7 @@ export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise
 }
 
 /** @param outline What `outlineOrThrow` has made of `parsed`. */
-export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: StackPayloads, cwd: string): Stack {
+export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: StackPayloads, cwd: string, filesRead: readonly string[] = []): Stack {
   const { paths, files } = parsed
   const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
   // The Compose files and the files of secrets, which `x-skein-files` does not upload.
@@ -101,13 +101,15 @@ export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: St
   const written = writtenIn(parsed.source as SourceMap, parsed.name, parsed.services)
   const stack = { ...outline, ...payloads, ...(written && { written }), ...(paths && { paths, withheld }) }
   keepIdentity(stack.warnings)
-  origins.set(stack.warnings, originFrom(parsed))
+  origins.set(stack.warnings, { ...originFrom(parsed), filesRead })
   return stack
 }
 
 /** Where a stack was read from. */
 export interface StackOrigin {
   readonly files: readonly string[]
+  /** All files that the loader has read, by absolute path. */
+  readonly filesRead?: readonly string[]
   /** The directory at which the relative paths of the first file start. */
   readonly dir: string
   /** The places of the variables that were not set. They hold parts of values, which may be secret. */

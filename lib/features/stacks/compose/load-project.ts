@@ -84,7 +84,7 @@ function withEdits(other: Stack, pristine: Stack, edited: Stack): Stack {
 async function load(project: ComposeProject, dialectOptions: DialectOptions, find: FindDeployed | undefined): Promise<Stack> {
   const chosen = await project.choose(dialectOptions, find)
   const outline = { ...chosen.outline, services: withProjectLabel(chosen.outline.services, chosen) }
-  const stack = stackOf(chosen.parsed, outline, chosen.payloads as StackPayloads, project.inputs.cwd)
+  const stack = stackOf(chosen.parsed, outline, chosen.payloads as StackPayloads, project.inputs.cwd, [...project.filesRead])
   const pristine = chosen.isDisputed ? structuredClone(stack) : undefined
   loadedStacks.set(stack.warnings, { project, dialectOptions, chosen, pristine })
   return stack

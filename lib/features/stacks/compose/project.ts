@@ -5,6 +5,7 @@
  */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { resolve } from '../../../base/paths.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
@@ -57,6 +58,8 @@ type Needs = 'services' | 'specs' | 'payloads'
 
 export class ComposeProject {
   readonly inputs: StackInputs
+  /** The absolute paths of the files that have been read. */
+  readonly filesRead = new Set<string>()
   readonly #needs: Needs
   readonly #known = new Map<string, FileContent>()
   readonly #attempts = new Map<string, Promise<Attempt>>()
@@ -66,7 +69,11 @@ export class ComposeProject {
     const { read, nodes, services, destination = destinationOf(nodes, services) } = inputs
     this.inputs = {
       ...inputs,
-      read: memoised(read),
+      read: memoised(async (file: string, bytesMax: number) => {
+        const bytes = await read(file, bytesMax)
+        this.filesRead.add(resolve(inputs.cwd, file))
+        return bytes
+      }),
       nodes: nodes && memoised(nodes),
       destination: destination && memoised(destination),
     }

@@ -6,6 +6,7 @@
 import { delimiter } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { dirname, resolve } from '../../../base/paths.js'
+import { composeNames, overrideNames } from '../../../model/stacks/compose-files.js'
 import type { Note } from '../../../model/stacks/note.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { readLaterEnvText, settingsAmong, valuesOf } from './source/env-file.js'
@@ -51,9 +52,6 @@ export const standardInput = '-'
 const deviceForm = /^\/(?:dev|proc)\//
 const composeStems = ['compose', 'docker-compose']
 const stackStems = ['stack', 'docker-stack']
-/** In the order of Compose's preference. */
-const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml']
-const overrideNames = composeStems.flatMap((stem) => [`${stem}.override.yml`, `${stem}.override.yaml`])
 
 type Load = (path: string) => Promise<FileContent>
 

@@ -123,7 +123,8 @@ async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]):
 function translateToComposeMode(inputStack: Stack, context: ModeContext) {
   const { file, paths = [] } = inputStack
   const isText = file !== '-' && !isAbsolute(file)
-  const stackHost = chooseStackHost(inputStack, context, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))
+  const origin = originOf(inputStack)
+  const stackHost = chooseStackHost(inputStack, context, isText ? undefined : (origin?.dir ?? dirname(file)), origin?.filesRead)
   const isOnNode = stackHost.host.isCaller && !isText
   if (isText) rejectTextOverFolders(inputStack, context)
   const onNode = isOnNode || isText || stackHost.dir === undefined ? [] : projectRedirects(inputStack, context, stackHost.dir)

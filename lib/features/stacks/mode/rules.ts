@@ -25,6 +25,8 @@ export interface StackHost {
   readonly isNew?: boolean
   /** The project directory on that host. */
   readonly dir?: string | undefined
+  /** The label that lists the project's other files there. */
+  readonly files?: string | undefined
 }
 
 interface ServiceWithPaths {
@@ -130,8 +132,8 @@ const rules: readonly Rule[] = [
 ]
 
 export function inComposeMode(stack: Stack, cluster: ModeContext, stackHost: StackHost): Stack {
-  const { host, dir } = stackHost
-  const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }) }
+  const { host, dir, files } = stackHost
+  const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }), ...(files && { [modeLabels.files]: files }) }
   const members = membersOf(stack).map((input) =>
     rules
       .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))

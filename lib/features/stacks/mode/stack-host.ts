@@ -11,6 +11,7 @@ import { describeData, isPath, namedSourceOf, shellName } from '../../../model/d
 import { invalidOption } from '../../../model/options.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { composeFilesLabel } from '../../../model/stacks/compose-files.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { bindsOf, followsStack, hostsFor, type ModeContext, recordedHostOf, type SurveyedHost } from './context.js'
@@ -46,9 +47,10 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
  * An existing stack stays on its node. A new one prefers, in order: the node recorded for its volumes, the caller's machine, a
  * node with its other data, and the least busy node.
  * @param dir The project directory on the caller's machine.
+ * @param filesRead The files from which the stack was loaded there.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function chooseStackHost(stack: Stack, context: ModeContext, dir: string | undefined): StackHost {
+export function chooseStackHost(stack: Stack, context: ModeContext, dir: string | undefined, filesRead: readonly string[] = []): StackHost {
   const labels = findComposeModeService(stack, context.running)?.labels
   // The services without a placement of their own, which will run on the stack's node.
   const followers = stack.services.filter(followsStack)
@@ -84,7 +86,8 @@ export function chooseStackHost(stack: Stack, context: ModeContext, dir: string 
     away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.hint(host.name)}`),
   )
   const isNew = labels !== undefined && host !== recorded && host.name !== labels[modeLabels.node]
-  return { host, isNew, dir: (host.isCaller ? dir : undefined) ?? labels?.[modeLabels.dir] }
+  if (host.isCaller && dir !== undefined) return { host, isNew, dir, files: composeFilesLabel(dir, filesRead) }
+  return { host, isNew, dir: labels?.[modeLabels.dir], files: labels?.[modeLabels.files] }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION unless `lines` is empty */

@@ -27,6 +27,7 @@ import { surveyNode } from '../slots/controller.js'
 import { transferError } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
 import { presentFileWarning, presentPaths } from './present-files.js'
+import { type Project, presentFiles, projectsIn, upProject } from './projects.js'
 import { type FilesDeps, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
@@ -34,7 +35,7 @@ const never = new AbortController().signal
 
 export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWriter): Handlers<keyof typeof stackMoveMethods> {
   const view = () => deps.store.view()
-  const arrived = ({ stack, namespace, node }: StackNode, path: string) =>
+  const arrived = ({ stack, namespace, node }: Project['stack'], path: string) =>
     deps.store.submit([{ op: 'stackNode.filesArrived', stack, ...inNamespace(namespace), node, paths: [path] }], {
       by: 'leader',
     })
@@ -69,11 +70,18 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
       return { ...result, files, warnings, ...(view().transfer(id) && { transfer: id }), ...(!isComplete && { services: [] }) }
     },
     // Returns an `offset` only if the caller should send the files. Existing files are never overwritten. Without `isNamed`, only
-    // a path that the stack's tasks still wait for (`awaited`) is restored.
+    // a path that the stack still waits for, a mount of a stack that is down, or the first Compose file on a node is restored.
     'stacks.openFiles': async ({ stack: name, path, to, isNamed }, context) => {
+      const down = downProject(view(), context, name)
+      if (down !== undefined) {
+        const isMounted = down.mounted.some((each) => each.path === path) && view().nodeByName(down.stack.node) !== undefined
+        if (!isNamed && !isMounted && !(await lacksComposeFiles(deps, down, path))) return { node: down.stack.node }
+        const node = writableNodeOf(view(), context, down, path)
+        if ((await stateOfFiles(deps, node.id, path)) === 'data') return { node: node.name }
+        return { node: node.name, offset: await new FilesWriter(deps, node.id, path, context.signal ?? never).begin() }
+      }
       const before = stackNamed(view(), context, name)
-      const isMounted = projectPathsOf(view(), before).some((each) => each.path === path)
-      if (!isMounted && !isNamed) return { node: before.node }
+      if (!pathsOf(upProject(view(), before)).includes(path) && !isNamed) return { node: before.node }
       const warnings: string[] = []
       if (hasLostItsNode(view(), before)) {
         const node = to === undefined ? nodeForStack(view(), before) : findNode(view(), to)
@@ -81,18 +89,20 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
         for (const each of await presentPaths(deps, before, node.id)) warnings.push(presentFileWarning(before, node.name, each))
       }
       const stack = stackNamed(view(), context, name)
-      if (!isNamed && !stack.awaited.includes(path)) return { node: stack.node, warnings }
-      const node = writableNodeOf(view(), context, stack, path)
+      const project = upProject(view(), stack)
+      const isAwaited = [...stack.awaited, ...(stack.composeFiles ?? [])].includes(path)
+      if (!isNamed && !isAwaited && !(await lacksComposeFiles(deps, project, path))) return { node: stack.node, warnings }
+      const node = writableNodeOf(view(), context, project, path)
       if ((await stateOfFiles(deps, node.id, path)) !== 'data')
         return { node: node.name, warnings, offset: await new FilesWriter(deps, node.id, path, context.signal ?? never).begin() }
       await arrived(stack, path)
       return { node: node.name, warnings }
     },
     'stacks.feedFiles': async ({ stack: name, path, offset, data }, context) => {
-      const stack = stackNamed(view(), context, name)
-      const writer = new FilesWriter(deps, writableNodeOf(view(), context, stack, path).id, path, context.signal ?? never)
+      const project = downProject(view(), context, name) ?? upProject(view(), stackNamed(view(), context, name))
+      const writer = new FilesWriter(deps, writableNodeOf(view(), context, project, path).id, path, context.signal ?? never)
       if (data.length > 0) await writer.feed(offset, data)
-      else await writer.finish(offset).then(() => arrived(stack, path))
+      else await writer.finish(offset).then(() => arrived(project.stack, path))
       return null
     },
   }
@@ -112,13 +122,34 @@ function stackNamed(view: StoreView, { namespace }: CallContext, name: string): 
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
 }
 
+/** Undefined unless all of the stack's services are down. */
+function downProject(view: StoreView, { namespace }: CallContext, name: string): Project | undefined {
+  const of = { stack: name, ...inNamespace(namespace) }
+  return membersOf(view, of).length > 0 ? undefined : projectsIn(view).find(({ stack }) => stackKey(stack) === stackKey(of))
+}
+
 /**
- * The node to write the path on. Only a project path that a service mounts may be written.
+ * Whether the path is a Compose file, and the stack's node has none. Beside others, a missing one may have been deleted on purpose,
+ * and its return would change the next deploy.
+ */
+async function lacksComposeFiles(deps: FilesDeps, { stack, composePaths }: Project, path: string): Promise<boolean> {
+  const node = deps.store.view().nodeByName(stack.node)
+  if (node === undefined || !composePaths.includes(path)) return false
+  return (await presentFiles(deps, node.id, composePaths)).length === 0
+}
+
+function pathsOf({ mounted, composePaths }: Project): readonly string[] {
+  return [...mounted.map(({ path }) => path), ...composePaths]
+}
+
+/**
+ * The node to write the path on. Only a project path that a service mounts, or a Compose file, may be written.
  * @throws {SkeinError}
  */
-function writableNodeOf(view: StoreView, context: CallContext, stack: StackNode, path: string) {
+function writableNodeOf(view: StoreView, context: CallContext, project: Project, path: string) {
+  const { stack } = project
   rejectWithoutHostPaths(view, context)
-  if (!projectPathsOf(view, stack).some((each) => each.path === path))
+  if (!pathsOf(project).includes(path))
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `stack ${stack.stack} mounts no project files at ${path}`, {
       kind: 'volume',
       ref: path,

@@ -18,6 +18,7 @@ import { activeTransferOf } from '../../../protocol/store/resources/transfer/que
 import type { StoreView } from '../../../protocol/store/view.js'
 import { movePlan, transferError } from '../transfers/begin.js'
 import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'
+import { presentFiles, unmountedPath, upProject } from './projects.js'
 import { digestOfFiles, type FilesDeps, readFiles, readFilesTimeoutMs, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
@@ -93,6 +94,7 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
     has.push(project.path)
     if (!isThere) files.push(project.path)
   }
+  await copyComposeFiles(deps, stack, from, request)
   const op: Op = plan ? { op: 'transfer.begin', ...plan, stack: { ...of, has } } : placeOp(view, stack, to, has)
   return { op, files, warnings }
 }
@@ -147,6 +149,17 @@ function rejectLeaving(stack: StackNode, { to, force }: MoveRequest, lines: read
     '\n  ',
   )
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'data-would-be-hidden' })
+}
+
+/**
+ * Copies the Compose files that the new node lacks, so that `skein compose` works there and backups keep finding them. No task
+ * needs them and the old node keeps them, so a failure does not stop the move.
+ */
+async function copyComposeFiles(deps: FilesDeps, stack: StackNode, from: Node, request: MoveRequest): Promise<void> {
+  const { composePaths } = upProject(deps.store.view(), stack)
+  for (const path of await presentFiles(deps, from.id, composePaths).catch(() => []))
+    if ((await stateOfFiles(deps, request.to.id, path).catch(() => 'data')) === 'missing')
+      await copyFiles(deps, unmountedPath(path), from, request)
 }
 
 /** Resolves with the reason if the files stay behind. */

@@ -14,6 +14,8 @@ skein backup --to s3://backups/shop
 skein backups schedule s3://backups/shop --cron '0 3 * * *'
 skein backups ls s3://backups/shop
 skein backups verify s3://backups/shop
+skein backups files s3://backups/shop shop_uploads
+skein backups get s3://backups/shop shop_uploads invoices/42.pdf
 skein backups resume
 skein backups unschedule
 skein backups pin BACKUP_NAME
@@ -210,6 +212,7 @@ skein volume snapshot rm SNAPSHOT_ID
 skein volume snapshot pin SNAPSHOT_ID
 skein volume snapshot unpin SNAPSHOT_ID
 skein volume restore shop_db --from s3://backups/shop
+skein volume restore shop_db --from s3://backups/shop --as old_db
 skein volume export shop_db db.tar
 skein volume import shop_db db.tar
 skein volume rm shop_db

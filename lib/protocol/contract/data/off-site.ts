@@ -5,6 +5,7 @@
  */
 
 import * as v from 'valibot'
+import { levelFor } from '../../../model/capabilities.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { Retention, S3Access } from '../../../model/data/off-site.js'
 import type { Call } from '../call.js'
@@ -81,6 +82,8 @@ export interface BackupPlan {
 
 /** What a complete backup contains. */
 export interface BackupRun extends Omit<StoredRun, 'state'>, Omit<BackupPlan, 'pauses'> {
+  /** The Compose files, `.env` and the files that they refer to. Absent if the backup has none. */
+  readonly composeFiles?: readonly string[]
   /** What else the backup lacks, such as ACLs, a lost image, or a volume that was removed meanwhile. */
   readonly warnings: readonly string[]
   /** Set by `backups.run` if the schedule's retention applies to this backup. */
@@ -238,6 +241,8 @@ export type FilesItem =
 /** @internal */
 export interface RunPlan extends Omit<BackupPlan, 'volumes' | 'projectFiles'> {
   readonly files?: readonly RunFiles[]
+  /** The stacks that may have Compose files on their nodes. */
+  readonly projects?: readonly Pick<RunFiles, 'stack' | 'namespace' | 'services'>[]
   readonly cluster: string
   /** The id of the first cluster in the line of restores. */
   readonly origin: string
@@ -288,6 +293,13 @@ export const offSiteMethods = {
     servedBy: 'leader',
     isBulk: true,
     audit: 'always',
+  }),
+  /** The Compose files that the stack has on its node. */
+  'backups.composeFiles': defineMethod({
+    ...reads,
+    params: v.strictObject({ stack: url, namespace: v.exactOptional(shortText) }),
+    result: returns<readonly string[]>(),
+    level: levelFor('composeFiles'),
   }),
   'backups.files': defineMethod({
     ...adminOnly,

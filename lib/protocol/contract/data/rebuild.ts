@@ -47,7 +47,7 @@ export interface VolumePlacement {
 export interface StackPlacement extends Omit<VolumePlacement, 'name' | 'isShared' | 'isLeftOver'> {
   /** The stack's name. */
   readonly name: string
-  /** Its project files and directories that have not returned yet. */
+  /** Its project files, directories and Compose files that have not returned yet. */
   readonly files: readonly string[]
 }
 
@@ -80,6 +80,12 @@ export interface RestoreVolumesOptions extends Omit<RunSource, 'run'>, WarningOp
   readonly onProgress?: ((event: RebuildEvent) => void) | undefined
 }
 
+/** Where `rebuild.restoreVolume` puts the data, and how it waits. */
+export interface RestoreVolumeOptions extends Omit<ImportCall, 'outsideLinks'> {
+  /** Restores into a new volume of this name, and stops no task. A name in use is refused with ERR_SKEIN_ALREADY_EXISTS. */
+  readonly as?: string | undefined
+}
+
 /** The calls of `cluster.rebuild`. Only `restoreVolume` is open to others than the cluster's admin. */
 export interface Rebuilds {
   /** Null unless `restoreRun` has bootstrapped this cluster. */
@@ -98,7 +104,7 @@ export interface Rebuilds {
    * Compose mode that has lost its node follows, with its project files. The path of a project file restores it if it is missing.
    * @throws ERR_SKEIN_NOT_FOUND (the backup lacks it), ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED, and the errors of `volumes.import`
    */
-  restoreVolume(name: string, source: RunSource, o?: Omit<ImportCall, 'outsideLinks'>): Promise<VolumeTransfer>
+  restoreVolume(name: string, source: RunSource, o?: RestoreVolumeOptions): Promise<VolumeTransfer>
   /**
    * Lets one service run during a rehearsal. It warns first if queue jobs are waiting.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no rehearsal)

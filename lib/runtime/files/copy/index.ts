@@ -3,4 +3,4 @@
  * from a task.
  */
 export { packCopy } from './pack-copy.js'
-export { unpackCopy } from './unpack-copy.js'
+export { unpackCopy, unpackEntries } from './unpack-copy.js'

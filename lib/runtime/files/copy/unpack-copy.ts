@@ -1,11 +1,13 @@
 /**
- * Unpacks the tar archive of one file or directory that `skein task cp` has downloaded. The archive is not trusted, and no link
+ * Unpacks the tar archive of one file or directory that `skein task cp` or `skein backups get` has downloaded. The archive is not trusted, and no link
  * is ever followed.
  */
 import { randomUUID } from 'node:crypto'
-import { chmod, link, lstat, mkdir, open, rename, rm, symlink, utimes } from 'node:fs/promises'
+import { chmod, type FileHandle, link, lstat, mkdir, open, rename, rm, symlink, utimes } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { isZero } from '../mirror/changes.js'
 import { type ReadEntry, readTar } from '../tar-reader.js'
+import { blocksOf } from '../tar-to-mirror.js'
 import { EntryRules, partsOf, rejectedEntry } from './entry-rules.js'
 
 /**
@@ -14,11 +16,16 @@ import { EntryRules, partsOf, rejectedEntry } from './entry-rules.js'
  * @returns The paths that were left out.
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE; and the errors of the disk
  */
-export async function unpackCopy(chunks: AsyncIterable<Uint8Array>, name: string, target: string): Promise<readonly string[]> {
+export function unpackCopy(chunks: AsyncIterable<Uint8Array>, name: string, target: string): Promise<readonly string[]> {
+  return unpackEntries(readTar(chunks), name, target)
+}
+
+/** Like `unpackCopy`, for entries that the caller has selected. */
+export async function unpackEntries(entries: AsyncIterable<ReadEntry>, name: string, target: string): Promise<readonly string[]> {
   const rules = new EntryRules()
   const destination = new Destination(name, target)
   const leftOut: string[] = []
-  for await (const entry of readTar(chunks)) {
+  for await (const entry of entries) {
     if (entry.type === 'other') leftOut.push(Buffer.from(entry.path, 'latin1').toString())
     else {
       // Throws if the entry could write outside the destination.
@@ -107,15 +114,24 @@ class Destination {
   }
 }
 
-async function write(file: Buffer, { content, mode, modifiedMs }: ReadEntry): Promise<void> {
+async function write(file: Buffer, entry: ReadEntry): Promise<void> {
+  const { content, sparse, mode, modifiedMs } = entry
   const handle = await open(file, 'wx', 0o600)
   try {
-    for await (const part of content) await handle.writeFile(part)
+    if (sparse === undefined) for await (const part of content) await handle.writeFile(part)
+    else await writeSparse(handle, entry, sparse.sizeBytes)
     await handle.chmod(mode & 0o777)
     await handle.utimes(new Date(), new Date(modifiedMs))
   } finally {
     await handle.close()
   }
+}
+
+async function writeSparse(handle: FileHandle, entry: ReadEntry, sizeBytes: number): Promise<void> {
+  await handle.truncate(sizeBytes)
+  for await (const [at, block] of blocksOf(entry, sizeBytes))
+    for (let done = isZero(block) ? block.length : 0; done < block.length; )
+      done += (await handle.write(block, done, block.length - done, at + done)).bytesWritten
 }
 
 /** A path has one character for each byte, because a file's name need not be UTF-8. */

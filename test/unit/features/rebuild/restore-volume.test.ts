@@ -3,7 +3,7 @@
  * `skipped` volumes were excluded on purpose, and `missing` ones could not be read.
  */
 import t from 'tap'
-import { destinationOf, findVolume } from '../../../../lib/features/rebuild/restore-volume.js'
+import { destinationOf, findVolume } from '../../../../lib/features/rebuild/find-volume.js'
 
 t.test('a restore says why the backup lacks a volume', async (t) => {
   const manifest = {

@@ -206,6 +206,67 @@ t.test('retention keeps the last backup with the project files of a stack that i
   t.equal(h1.read(`${dir}/web.conf`), 'listen')
 })
 
+/** Deploys a project that has further files, and gives h1 the same ones. */
+async function withComposeFiles(t: Test) {
+  const made = await setUp(t)
+  const { client, h1, dir } = made
+  const project = projectIn(dir, { ...services, web: { ...services.web, env_file: ['env/web'] } })
+  mkdirSync(`${dir}/env`)
+  writeFileSync(`${dir}/env/web`, 'EDITION=1')
+  await client.stacks.deploy(project)
+  const saved = Object.fromEntries(['compose.yaml', 'compose.override.yml', '.env', 'env/web'].map((name) => [`${dir}/${name}`, name]))
+  for (const [path, text] of Object.entries({ ...saved, [`${dir}/notes.txt`]: 'unrelated' })) h1.write(path, text)
+  const filesOf = (host: FileHost) => Object.fromEntries(Object.keys(saved).map((path) => [path, host.read(path)]))
+  return { ...made, saved, filesOf }
+}
+
+for (const isDown of [false, true])
+  t.test(`a rebuild restores the Compose files and project files of a stack that is ${isDown ? 'down' : 'up'}`, async (t) => {
+    const { client, target, data, saved, contentsOf, filesOf } = await withComposeFiles(t)
+    if (isDown) await client.stacks.remove('shop', { keepHistory: true })
+    const run = await client.backups.run(target)
+    t.strictSame([run.composeFiles, run.warnings], [Object.keys(saved), []])
+    const [dir, host] = [freshDir(t), new FileHost(t)]
+    await restoreRun({ ...target, dir, name: 'new' })
+    const peer = await startPeer(t, { dir, drivers: [host.driver()] })
+    await peer.rebuild.restoreVolumes({ ...target, onWarning: (text) => t.fail(text) })
+    t.strictSame([filesOf(host), contentsOf(host)], [saved, data])
+    t.match(await peer.rebuild.status(), { waiting: 0 })
+  })
+
+t.test('Compose files follow a move and the loss of a node, but a deleted one does not return with a volume', async (t) => {
+  const { client, h1, h2, dir, target, saved, filesOf, second, admin, enter } = await withComposeFiles(t)
+  await client.backups.run(target)
+  rmSync(h1.at(`${dir}/compose.override.yml`))
+  await client.rebuild.restoreVolume('shop_db', target, { force: true })
+  t.equal(h1.read(`${dir}/compose.override.yml`), undefined)
+  await client.rebuild.restoreVolume(`${dir}/compose.override.yml`, target)
+  await client.stacks.move('shop', 'h2')
+  t.strictSame([filesOf(h2), h2.read(`${dir}/notes.txt`)], [saved, undefined])
+  const h3 = new FileHost(t)
+  await enter('h3', h3)
+  await second.stop()
+  await admin.nodes.remove('h2', { force: true })
+  await client.rebuild.restoreVolume('shop_db', target, { to: 'h3', wait: false })
+  t.strictSame(filesOf(h3), saved)
+})
+
+t.test('a restore under another name stops no task, and refuses a name that is in use', async (t) => {
+  const { client, h1, h2, dir, target } = await setUp(t)
+  await client.backups.run(target)
+  h1.write('shop_db/rows', 'newer')
+  const started = [...h1.started]
+  const restore = (as: string, more = {}, name = 'shop_db') => client.rebuild.restoreVolume(name, target, { as, to: 'h2', ...more })
+  t.match(await restore('old_db'), { phase: 'done', volumes: ['old_db'] })
+  await restore('old_cache', {}, `${dir}/cache`)
+  t.strictSame([h2.read('old_db/rows'), h2.read('old_cache/keys'), h1.read('shop_db/rows'), h1.started], ['order', 'key', 'newer', started])
+  const mounts = [{ type: 'volume', source: 'planned', target: '/data' } as const]
+  await client.services.create({ name: 'idle', mode: { replicas: 0 }, task: { image: base.image, command: ['serve'], mounts } })
+  for (const name of ['old_db', 'shop_db', 'planned']) await t.rejects(restore(name), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, name)
+  for (const call of [() => restore('/etc'), () => restore('free', { force: true }), () => restore('free', {}, `${dir}/html`)])
+    await t.rejects(call(), { code: 'ERR_SKEIN_INVALID_OPTION' })
+})
+
 t.test('a backup skips the same data after compose down, until another service uses it', async (t) => {
   const skipping = { ...base, volumes: ['db:/db', './cache:/cache'], 'x-skein-backup': { volumes: { '/db': 'skip' } } }
   const { client, dir, target } = await setUp(t, { db: skipping })

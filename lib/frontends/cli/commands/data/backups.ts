@@ -18,6 +18,7 @@ import { passphraseOf } from '../../passphrase.js'
 import { backupLines } from '../../print/backup-lines.js'
 import { age, type Column } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
+import { getFiles, listFiles } from './backup-files.js'
 import { targetAt } from './restore-flags.js'
 
 interface ScheduleFlags {
@@ -63,6 +64,25 @@ export function addOffSiteCommands(program: Command, withSession: WithSession): 
     .option('--run <name>', 'backup name from skein backups ls (default: the newest that includes all volumes)')
     .addOption(formatOption())
     .action(withSession(verify))
+  const opening = (usage: string, description: string): Command =>
+    backups
+      .command(usage)
+      .description(`${description}; requires the passphrase, but no cluster`)
+      .argument('<url>', backupTargetHelp)
+      .option('--run <name>', 'backup name from skein backups ls (default: the newest that includes all volumes)')
+      .option('--namespace <name>', 'namespace of the volume')
+      .addOption(formatOption())
+  opening('files', 'list the volumes in a backup, or the files of one volume')
+    .argument('[volume]', 'volume or path from the list of volumes')
+    .argument('[path]', 'folder or file in the volume (default: all of it)')
+    .option('-q, --quiet', 'print only names')
+    .action(withSession(listFiles))
+  opening('get', 'fetch a file or folder from a backup')
+    .argument('<volume>', 'volume or path from skein backups files')
+    .argument('[path]', 'folder or file in the volume (default: all of it)')
+    .option('-o, --output <path>', 'new file or folder, an existing folder to put it in, or - for stdout (default: .)')
+    .option('-f, --force', 'overwrite existing files')
+    .action(withSession(getFiles))
 }
 
 /** Takes one off-site backup now. Prints the plan, each part as it is saved, and when retention will delete the backup. */
@@ -228,7 +248,8 @@ function leftOutLine(each: LeftOut): string {
   return `left out: ${each.mount} of ${qualifiedName(each, each.service)}, because ${each.why}; ${each.cure}`
 }
 
-function runText({ name, volumes, projectFiles: { length: paths } = [], sizeBytes }: BackupRun): string {
+function runText({ name, volumes, projectFiles = [], composeFiles = [], sizeBytes }: BackupRun): string {
+  const paths = projectFiles.length + composeFiles.length
   const files = paths === 0 ? '' : `, with ${paths} project path${paths === 1 ? '' : 's'}`
   return `backup ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}${files}, ${formatMemory(sizeBytes)}`
 }

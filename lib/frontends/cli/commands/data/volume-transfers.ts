@@ -66,6 +66,7 @@ export function addTransferCommands(volume: Command, withSession: WithSession): 
       ]),
     )
     .option('--run <name>', 'with --from: the backup to restore (default: the newest that includes the volume)')
+    .addOption(new Option('--as <name>', 'with --from: restore into a new volume, and leave this one running').conflicts('force'))
     .option('--copy <id>', 'snapshot or retired volume to restore (default: the newest snapshot)')
     .option('--all', 'also restore the other volumes in the snapshot, even if they are intact')
     .option(...to)
@@ -90,6 +91,7 @@ interface Flags {
   readonly copy?: string
   readonly from?: string
   readonly run?: string
+  readonly as?: string
   readonly output?: string
   readonly detach?: boolean
   readonly pin?: boolean
@@ -208,14 +210,14 @@ async function unpin(session: CliSession, id: string): Promise<ExitCode> {
 }
 
 async function restore(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
-  const { to, copy, all, from: url, run, force = false } = flags
-  if (url === undefined && run !== undefined) throw invalidOption('from', 'specify the backup location with --from URL', url)
+  const { to, copy, all, from: url, run, as, force = false } = flags
+  if (url === undefined && (run ?? as) !== undefined) throw invalidOption('from', 'specify the backup location with --from URL', url)
   if (url !== undefined) {
     const source = { ...targetAt(session.deps, url), run, passphrase: await passphraseOf(session) }
     const { rebuild } = await session.cluster()
     const restoreAs = (volume: string) =>
       follow(session, flags, (_volumes, o, { onBytes, onWarning }) =>
-        rebuild.restoreVolume(volume, source, { ...o, to, force, onBytes, onWarning }),
+        rebuild.restoreVolume(volume, source, { ...o, as, to, force, onBytes, onWarning }),
       )
     return await restoreAs(name).catch((error: unknown) => {
       // Retry with the absolute path. The cluster cannot resolve a relative one for project files, or for directories that it no

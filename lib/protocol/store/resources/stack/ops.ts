@@ -30,6 +30,8 @@ import {
 } from './queries.js'
 import { stackKey } from './rows.js'
 
+type SavedPath = StackRef & { readonly path: string }
+
 const ofStack = { stack: string, namespace: optional(string) }
 
 export const stackOps = {
@@ -45,12 +47,11 @@ export const stackOps = {
   /** The node has these project files. Skipped if the stack has left that node. */
   'stackNode.filesArrived': operation({ fields: { ...ofStack, node: string, paths: array(string) } }, (draft, op) => {
     const was = draft.tables.stackNode(op)
-    if (was?.node === op.node)
-      writeAwaited(
-        draft,
-        was,
-        was.awaited.filter((path) => !op.paths.includes(path)),
-      )
+    if (was?.node !== op.node) return
+    const { composeFiles: before = [], ...stack } = was
+    const lacking = (paths: readonly string[]) => paths.filter((path) => !op.paths.includes(path))
+    const composeFiles = lacking(before)
+    writeAwaited(draft, { ...stack, ...(composeFiles.length > 0 && { composeFiles }) }, lacking(was.awaited))
   }),
   /** Records that a backup has read a project file or, if `why` is set, has failed to. */
   'stackNode.filesRead': operation(
@@ -93,12 +94,14 @@ export function loseProjectFiles(draft: StoreDraft, node: string): void {
 /**
  * After disaster recovery, makes all stacks wait for a node and for their project files.
  * @param saved The project files that are in the backup.
+ * @param savedCompose Its Compose files. Only backups of feature level 11 have any.
  */
-export function awaitRebuild(tables: Tables, saved: readonly (StackRef & { readonly path: string })[]): void {
+export function awaitRebuild(tables: Tables, saved: readonly SavedPath[], savedCompose: readonly SavedPath[] = []): void {
   for (const stack of composeStacks(tables)) {
     const awaited = projectPathsOf(tables, stack).map(({ path }) => path)
     const inBackup = awaited.filter((path) => saved.some((each) => stackKey(each) === stackKey(stack) && each.path === path))
-    writeStack(tables, { ...stack, awaited, inBackup, unsaved: [] })
+    const composeFiles = savedCompose.flatMap((each) => (stackKey(each) === stackKey(stack) ? each.path : []))
+    writeStack(tables, { ...stack, awaited, inBackup, ...(composeFiles.length > 0 && { composeFiles }), unsaved: [] })
   }
 }
 

@@ -13,6 +13,7 @@ import { projectFilesOf } from '../../../../model/data/project-files.js'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { dataOf, isPath, shellName } from '../../../../model/data/volume.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { composeFilesOf } from '../../../../model/stacks/compose-files.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import {
   composeStackOf,
@@ -23,6 +24,7 @@ import {
   stackMoveCommand,
 } from '../../../../model/stacks/stack-node.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import { isAllowed } from '../../../../model/tenants/tenant.js'
 import type { StoreView } from '../../view.js'
 import { rebuildHold } from '../cluster/rebuild.js'
 import type { SlotRef } from '../volume/queries.js'
@@ -105,21 +107,43 @@ export function placedWithStack(view: StoreView, spec: ResolvedServiceSpec): Res
   return node === undefined ? spec : onStackNode(spec, node)
 }
 
-export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectPath[] {
-  const specs = membersOf(view, of).flatMap((service) => {
+export interface StackSpec {
+  readonly service: Pick<Service, 'id' | 'namespace' | 'spec'>
+  readonly spec: ResolvedServiceSpec
+}
+
+export function stackSpecsOf(view: StoreView, of: StackRef): readonly StackSpec[] {
+  return membersOf(view, of).flatMap((service) => {
     const spec = view.spec(service.id, service.specVersion)
     return spec === undefined ? [] : { service, spec }
   })
-  return projectPathsAmong(specs)
 }
 
-export function projectPathsAmong(
-  specs: readonly { readonly service: Pick<Service, 'id' | 'namespace' | 'spec'>; readonly spec: ResolvedServiceSpec }[],
-): readonly ProjectPath[] {
-  // The host directories that get a binding, as each service's first replica mounts them.
-  const bound = specs.flatMap(({ service, spec }) =>
+export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectPath[] {
+  return projectPathsAmong(stackSpecsOf(view, of))
+}
+
+/**
+ * The paths at which the services' project may have Compose files, unless these are saved as part of a mount. The paths come from
+ * labels, so a namespace needs the permission for host paths.
+ */
+export function composePathsAmong(view: StoreView, specs: readonly StackSpec[]): readonly string[] {
+  const mounted = [...boundPathsAmong(specs), ...projectPathsAmong(specs).map(({ path }) => path)]
+  const paths = specs.flatMap(({ service: { namespace, spec } }) =>
+    namespace === undefined || isAllowed('host-paths', view.namespace(namespace)?.allow) ? composeFilesOf(spec.labels) : [],
+  )
+  return [...new Set(paths)].filter((path) => !mounted.some((each) => isWithin(path, each)))
+}
+
+/** The host directories that get a binding, as each service's first replica mounts them. */
+function boundPathsAmong(specs: readonly StackSpec[]): readonly string[] {
+  return specs.flatMap(({ service, spec }) =>
     dataOf(spec, service.id, 1).flatMap(({ source, binds }) => (binds && isPath(source) ? source : [])),
   )
+}
+
+export function projectPathsAmong(specs: readonly StackSpec[]): readonly ProjectPath[] {
+  const bound = boundPathsAmong(specs)
   const all = specs
     .flatMap(({ service, spec }) => projectFilesOf(spec).map((file) => ({ ...file, service })))
     .filter(({ source }) => !bound.some((each) => isWithin(source, each)))
@@ -177,8 +201,9 @@ export function removedBindChecksums(view: StoreView): readonly number[] {
 /** The stacks that a rebuild has yet to give a node or their project files. */
 export function stacksInRebuild(view: StoreView): readonly StackNode[] {
   return [...view.stackNodes()].flatMap((stack) => {
-    if (stack.inBackup === undefined || membersOf(view, stack).length === 0) return []
+    if ((stack.inBackup ?? stack.composeFiles) === undefined || membersOf(view, stack).length === 0) return []
     const inBackup = projectPathsOf(view, stack).flatMap(({ path }) => (stack.inBackup?.includes(path) ? path : []))
-    return inBackup.length > 0 || hasLostItsNode(view, stack) ? { ...stack, inBackup } : []
+    const composeFiles = composePathsAmong(view, stackSpecsOf(view, stack)).filter((path) => stack.composeFiles?.includes(path))
+    return inBackup.length + composeFiles.length > 0 || hasLostItsNode(view, stack) ? { ...stack, inBackup, composeFiles } : []
   })
 }

@@ -22,8 +22,8 @@ export const stackNodes = defineResource({
       code: 42,
       key: string,
       form: openFields<StackNode>({ stack: text, node: text, awaited: texts, unsaved: list(fields({ path: text, why: text })) }),
-      // `inBackup` lists the files that a disaster recovery has yet to restore, and is left out of new backups.
-      backup: { save: ({ inBackup: _, ...record }) => record, restore: unchanged },
+      // `inBackup` and `composeFiles` list what a disaster recovery has yet to restore, and are left out of new backups.
+      backup: { save: ({ inBackup: _, composeFiles: __, ...record }) => record, restore: unchanged },
     }),
   },
   open() {

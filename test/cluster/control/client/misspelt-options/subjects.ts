@@ -147,6 +147,7 @@ export async function startSubjects(t: Test, root: string, logger: Logger): Prom
     serveDockerApi: () => [peer, { path: join(dir, 'docker.sock') }],
     listBackups: () => [{ url: target.url }],
     verifyBackup: () => [target],
+    openBackup: () => [target],
     restoreBackup: () => [join(dir, 'missing'), { dir: join(dir, 'restored'), passphrase: target.passphrase }],
     restoreRun: () => [{ ...target, dir: join(dir, 'restored') }],
     dockerDriver: () => [{ socket: join(dir, 'missing.sock') }],
