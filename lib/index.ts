@@ -21,7 +21,6 @@ export type { AnySnapshot, SnapshotChunks } from './base/machines/snapshot-chunk
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
 export { openBackup } from './features/rebuild/open-backup.js'
-export type { BackupFile, BackupPath, BackupVolume, FetchedFiles, OpenBackup } from './protocol/contract/data/backup-files.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
 export type { BackupMode, MountBackup } from './model/data/backup-mode.js'
 export type { DataFate, DataOperation, Fate } from './model/data/fates.js'
@@ -184,6 +183,7 @@ export type { Authority, CertificateAuthority, Tokens } from './protocol/contrac
 export type { Call, WaitingCall, WarningCall } from './protocol/contract/call.js'
 export type { Client, Cluster } from './protocol/contract/cluster.js'
 export type { BackupOptions } from './protocol/contract/data/backup.js'
+export type { BackupFile, BackupPath, BackupVolume, FetchedFiles, OpenBackup } from './protocol/contract/data/backup-files.js'
 export type { Blobs, PutBlobOptions, SentBlob, TransferOptions } from './protocol/contract/data/blobs.js'
 export type {
   BuildOptions,

@@ -34,7 +34,9 @@ export function findSavedVolume(
 }
 
 /** Like `findSavedVolume`, for a restore, which writes a whole archive. */
-export function findVolume(...[manifest, namespace, name]: Parameters<typeof findSavedVolume>): ReturnType<typeof findSavedVolume> {
+export function findVolume(
+  ...[manifest, namespace, name]: Parameters<typeof findSavedVolume>
+): ReturnType<typeof findSavedVolume> {
   const [volume, holder] = findSavedVolume(manifest, namespace, name)
   if (sourceOf(holder.binding) === sourceOf(volume.binding)) return [volume, holder]
   const message = `${name} is inside ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`

@@ -10,6 +10,7 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
+import { oldNodeOf } from '../../model/data/rebuild.js'
 import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { rebuildMethods } from '../../protocol/contract/data/rebuild.js'
@@ -18,7 +19,7 @@ import { namespaceView } from '../../protocol/store/namespace-view.js'
 import { isRehearsal, lostBindings } from '../../protocol/store/resources/cluster/rebuild.js'
 import { stacksInRebuild } from '../../protocol/store/resources/stack/queries.js'
 import { rehearsalWarning } from '../backup/restore-warnings.js'
-import { planRebuild, type RebuildHost } from './placement.js'
+import { planRebuild, type RebuildHost, survivingData } from './placement.js'
 
 /** The timeout for measuring a node's free disk space, which starts a container. */
 const surveyWithinMs = 50_000
@@ -37,6 +38,7 @@ export function rebuildManager(deps: FeatureDeps) {
       const machines = await inspectHosts(deps)
       return planRebuild(store.view(), archives, machines)
     },
+    'rebuild.surviving': async ({ nodes }) => survivingData(store.view(), nodes, await inspectHosts(deps)),
     'rebuild.start': ({ service: ref }, context) =>
       writer.once(context, () => {
         const service = ref === undefined ? undefined : findService(namespaceView(store.view(), context), ref).id
@@ -53,12 +55,20 @@ async function inspectHosts({ store, engines }: FeatureDeps): Promise<ReadonlyMa
     engines.callAll(nodes, 'inspectData', { sources }, 5 * lookUpMs),
     engines.callAll(nodes, 'surveyData', { places: [] }, surveyWithinMs),
   ])
-  return new Map(
-    inspections.map(({ node, response }) => {
-      const found = sources.filter((source, at) => response[at]?.state === 'present' && !(isPath(source) && response[at].isEmpty))
-      return [node.id, { found, freeBytes: surveys.find((each) => each.node === node)?.response.engineDisk.freeBytes }]
-    }),
-  )
+  const hosts = inspections.map(async ({ node, response }) => {
+    const found = sources.filter((source, at) => response[at]?.state === 'present' && !(isPath(source) && response[at].isEmpty))
+    // The peer's user may not see a directory that the node had in the old cluster, so those are inspected from a container.
+    const own = lostBindings(store.view()).flatMap((each) => (oldNodeOf(each) === node.name ? sourceOf(each.name) : []))
+    const unseen = sources.filter((source, at) => response[at]?.state === 'unknown' && isPath(source) && own.includes(source))
+    const places = unseen.map((source) => ({ source }))
+    const [looks] =
+      places.length === 0 ? [{ response: [] }] : await engines.callAll([node], 'lookAtData', { places }, surveyWithinMs)
+    if (looks === undefined) return []
+    found.push(...unseen.filter((_, at) => looks.response[at]?.state === 'data'))
+    const freeBytes = surveys.find((each) => each.node === node)?.response.engineDisk.freeBytes
+    return [[node.id, { found, freeBytes }] as const]
+  })
+  return new Map((await Promise.all(hosts)).flat())
 }
 
 function* findRebuild({ view }: ProblemContext): Generator<FoundProblem> {

@@ -19,7 +19,10 @@ import type { RunSource } from '../../protocol/contract/data/off-site.js'
 export async function openBackup(source: RunSource & WarningOptions): Promise<OpenBackup> {
   rejectUnknownOptions('openBackup', source, ['url', 's3', 'passphrase', 'run', 'signal', 'onWarning'])
   return await runWithOptions(source, 'backup', async ({ onWarning, ...o }) => {
-    const [{ browse }, { openSource, skippedBackupWarnings }] = await Promise.all([import('./browse.js'), import('./open-source.js')])
+    const [{ browse }, { openSource, skippedBackupWarnings }] = await Promise.all([
+      import('./browse.js'),
+      import('./open-source.js'),
+    ])
     const run = await openSource('openBackup', o, systemClock)
     for (const text of skippedBackupWarnings(run, 'opened')) warnerOf({ onWarning }, 'backup')(text)
     return browse(run, source.signal)

@@ -5,6 +5,7 @@
  * name or path on the host. A slot is one replica of a service.
  */
 
+import { SkeinError } from '../../base/errors.js'
 import { formatMemory } from '../../base/text/size-text.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
@@ -120,6 +121,31 @@ export function planRebuild(
 }
 
 /**
+ * The lost data that these nodes had in the old cluster, and still have. Data that has come to them since the backup is not
+ * listed, because it may be the half of a move.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if a node has not reported, because its data would be restored elsewhere
+ */
+export function survivingData(
+  view: StoreView,
+  nodeNames: readonly string[],
+  machines: ReadonlyMap<string, RebuildHost>,
+): readonly VolumePlacement[] {
+  return nodeNames.flatMap((nodeName) => {
+    const own = lostBindings(view).filter((each) => oldNodeOf(each) === nodeName)
+    const { id = '' } = view.nodeByName(nodeName) ?? {}
+    const machine = machines.get(id)
+    if (machine === undefined && own.length > 0) {
+      const message = `${nodeName} may have newer data than the backup, but its engine does not respond; fix that, and repeat the command`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebuild', reason: 'node-unavailable' })
+    }
+    // An occupant is an import that was interrupted.
+    return own
+      .filter(({ name }) => machine?.found.includes(sourceOf(name)) && occupantOf(view, id, sourceOf(name)) === undefined)
+      .map(({ name }) => placementOf(view, name, { to: nodeName, isKept: true }))
+  })
+}
+
+/**
  * Places the stacks in Compose mode. Each goes to the node with its old node's name, or else to one where all its services and
  * data fit.
  */
@@ -230,7 +256,7 @@ function existingData(view: StoreView, { names }: Group, sites: readonly Site[])
       !sources.some((each) => sourcesOverlap(each, source)) && occupantOf(view, node.id, source) === undefined
     const name = names.find((each) => machine?.found.includes(sourceOf(each)) && isForeign(sourceOf(each)))
     if (name !== undefined)
-      return `${node.name} already has a ${describeData(name)}; remove it there, or keep it with \`${bindCommand(name, node.name)}\``
+      return `${node.name} already has a ${describeData(name)}, which may be newer than the backup; keep it with \`${bindCommand(name, node.name)}\`, and if you prefer the backup's, then run \`skein volume restore ${shellName(name)} --from URL --force\``
   }
   return undefined
 }

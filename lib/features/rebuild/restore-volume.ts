@@ -30,9 +30,14 @@ export async function restoreVolume(
   options: RestoreVolumeOptions = {},
 ): Promise<VolumeTransfer> {
   const { cluster, call, clock, namespace: named } = deps
-  warnOfUnknownOptions('rebuild.restoreVolume', options, ['as', 'to', 'force', 'wait', 'onProgress', 'onBytes', ...sharedOptions], {
-    ignored: ['outsideLinks'],
-  })
+  warnOfUnknownOptions(
+    'rebuild.restoreVolume',
+    options,
+    ['as', 'to', 'force', 'wait', 'onProgress', 'onBytes', ...sharedOptions],
+    {
+      ignored: ['outsideLinks'],
+    },
+  )
   const [{ as: _, ...o }, newName] = [options, options.as]
   const signal = o.signal ?? source.signal
   if (newName !== undefined) await rejectUsedName(deps, newName, { ...o, signal })
@@ -73,7 +78,12 @@ export async function restoreVolume(
   if (newName === undefined) await restoreAwaited(deps, run, isOfItsStack, { ...o, ...listenerOf(o), signal })
   const archive = archiveOf(run, holder, signal, warn)
   // Symlinks that point outside the volume are allowed, because the tasks created them.
-  return await cluster.volumes.import(newName ?? destinationOf(volume), archive, { ...o, ...listenerOf(o), signal, outsideLinks: true })
+  return await cluster.volumes.import(newName ?? destinationOf(volume), archive, {
+    ...o,
+    ...listenerOf(o),
+    signal,
+    outsideLinks: true,
+  })
 }
 
 /**
@@ -109,4 +119,3 @@ async function restorePath(deps: ClientDeps, run: OpenedBackup, files: SavedFile
   const ends = { ...inNamespace(files.namespace), from: node, to: node }
   return { id: run.name, kind: 'restore', volumes: [path], ...ends, phase: 'done', ...sizes, reason: '', startedAt }
 }
-

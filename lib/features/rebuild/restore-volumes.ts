@@ -32,7 +32,18 @@ const planWithinMs = 120_000
 /** A second import makes progress while the first waits for containers. Each buffers a few backup objects in memory. */
 const importsAtOnce = 2
 
-const optionNames = ['url', 's3', 'passphrase', 'wait', 'nodes', 'onProgress', 'onWarning', 'deadlineMs', 'signal'] as const
+const optionNames = [
+  'url',
+  's3',
+  'passphrase',
+  'wait',
+  'nodes',
+  'keepOn',
+  'onProgress',
+  'onWarning',
+  'deadlineMs',
+  'signal',
+] as const
 
 interface Failure {
   readonly error: Error
@@ -46,11 +57,13 @@ interface Step {
 }
 
 export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
-  const { wait = false, nodes = 1, onProgress, onWarning: _, deadlineMs, ...source } = o
+  const { wait = false, nodes = 1, keepOn = [], onProgress, onWarning: _, deadlineMs, ...source } = o
   const { signal } = source
   rejectNonBooleans('rebuild.restoreVolumes', { wait })
   checkLongDeadline('rebuild.restoreVolumes', deadlineMs)
   if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
+  if (!Array.isArray(keepOn) || keepOn.some((name) => typeof name !== 'string'))
+    throw invalidOption('keepOn', 'keepOn: expected a list of node names', keepOn)
   const flow = new Workflow<RebuildEvent>(deps, 'rebuild.restoreVolumes', {
     signal,
     ...listenerOf(o),
@@ -79,6 +92,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     archive === undefined ? [] : { binding, nodeName, sizeBytes, isUnchanged },
   )
   await awaitNodes(flow, run === undefined ? 0 : nodes, sleepWithinDeadline)
+  if (run !== undefined && keepOn.length > 0) await keepSurvivingData(flow, keepOn)
   const [restored, failures] = [[] as VolumePlacement[], new Map<string, Failure>()]
   for (let [lastProgress, idle, followsStacks] = ['', 0, false]; ; idle++) {
     const plan = await flow.calls.call('rebuild.plan', { archives }, { deadlineMs: planWithinMs, signal })
@@ -97,7 +111,8 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     followsStacks = first.length > 0
     // Left-over data belonged to removed replicas, so no task waits for it.
     const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
-    if (run !== undefined && (awaited.length === 0 || (due.length === 0 && !wait))) await restoreFilesOfDownStacks(flow, run, stacks)
+    if (run !== undefined && (awaited.length === 0 || (due.length === 0 && !wait)))
+      await restoreFilesOfDownStacks(flow, run, stacks)
     if (run === undefined || awaited.length === 0) return restored
     if (due.length === 0 && !wait) throw notRestoredError(awaited, failures)
     if (due.length === 0) await sleepWithinDeadline(Math.min(pauseMs.most, pauseMs.first * 2 ** idle))
@@ -133,9 +148,24 @@ async function awaitNodes(flow: Workflow, least: number, rest: (ms: number) => P
   }
 }
 
+/** Data that cannot be bound is not restored either: the plan lets it wait for the operator. */
+async function keepSurvivingData(flow: Workflow<RebuildEvent>, nodes: readonly string[]): Promise<void> {
+  const { signal } = flow.call
+  for (const volume of await flow.calls.call('rebuild.surviving', { nodes: [...nodes] }, { deadlineMs: planWithinMs, signal })) {
+    const { volumes } = flow.cluster.namespace(namespaceOf(volume))
+    const event = await volumes.bind(volume.name, volume.from, { signal }).then(
+      () => ({ type: 'restored', volume }) as const,
+      (error: Error) => ({ type: 'failed', volume, error }) as const,
+    )
+    flow.throwIfAborted()
+    flow.emit(event)
+  }
+}
+
 /** A stack that is down has no node until its volumes are back, and no record of the files that it lacks. So these come last. */
 async function restoreFilesOfDownStacks(flow: Workflow, run: OpenedBackup, waiting: readonly StackPlacement[]): Promise<void> {
-  const isSettled = (files: SavedFiles) => !waiting.some(({ name, namespace }) => name === files.stack && namespace === files.namespace)
+  const isSettled = (files: SavedFiles) =>
+    !waiting.some(({ name, namespace }) => name === files.stack && namespace === files.namespace)
   await restoreAwaited(flow.calls, run, isSettled, flow.call)
 }
 

@@ -36,6 +36,7 @@ import { withTargets } from './records.js'
 import { type BootstrapBackup, openBootstrapBackup, type RestoreServersOptions } from './restore.js'
 import { hasRoutedNetwork } from './routing.js'
 import { serverError } from './ssh.js'
+import type { HasQuorum } from './survivors.js'
 import type { SkeinBuild } from './tarball.js'
 
 /** The options of `addServers`. */
@@ -88,16 +89,21 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
   )
   await using opened = await openServers([...targets, ...(o.context?.targets ?? [])], o)
   throwIfAny(targets.flatMap((target) => opened.failures.get(target) ?? []))
-  const distinct = opened.servers.filter(
+  const inspected = opened.servers.filter(
     ({ info }, at, all) => all.findIndex((each) => each.info.machine === info.machine) === at,
   )
-  await claimServers(distinct)
-  const founding = o.restore && (await openBootstrapBackup(o.restore, distinct, o.signal))
+  await claimServers(inspected)
+  const hasQuorum: HasQuorum = async (managers) => (await findCluster(managers, o)).cluster?.nodes !== undefined
+  const founding = o.restore && (await openBootstrapBackup(o.restore, inspected, hasQuorum, o.signal))
+  const distinct = founding?.servers ?? inspected
   // A server that responds under a new target replaces its old one.
   const hasMoved = (target: string) =>
     distinct.some(({ info }) => info.identity && info.identity.node === o.context?.nodes?.[target])
   const run = { ...prepared, founding, failures: new Map([...opened.failures].filter(([target]) => !hasMoved(target))) }
-  const { cluster, outage } = await findCluster(distinct, o)
+  const { cluster, outage } = await findCluster(
+    distinct.filter(({ info }) => !info.survivor?.isMember),
+    o,
+  )
   if (outage === undefined) return await addTo(cluster, distinct, run, o)
 
   const members = distinct.filter(({ info }) => info.unit !== undefined && info.identity?.cluster === cluster?.id)
@@ -174,7 +180,11 @@ async function addTo(
     servers: displayed.servers,
     notes: [...(founding?.notes ?? []), ...displayed.notes, ...absent.map(messageOf), ...skipped],
   }
-  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
+  const isTakeover = servers.some(({ info }) => info.survivor?.isMember)
+  if (isTakeover && !o.confirm)
+    throw invalidOption('confirm', 'confirm: taking over a server of the old cluster needs a confirmation of the plan', o.confirm)
+  if (!(await isConfirmed(o, plan, isTakeover ? 'removal' : 'change')))
+    return { plan, isApplied: false, warnings: [], context: o.context }
   const shouldKeep = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(shouldKeep)
   const { context, warnings } = await applyPlan(jobs, known, build, o, founding)
@@ -199,7 +209,7 @@ async function findCluster(
   const running = managers.find(({ info }) => info.unit?.isActive)
   const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.info ?? {}
   if (o.context === undefined && identity === undefined) return {}
-  const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm ${target} --purge`
+  const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. If its managers are lost, rebuild it with --restore, which keeps this server's data. To leave it, run skein server rm ${target} in that cluster, and then rename ${dir}`
   if (o.context === undefined && managers.length === 0) throwIfAny([serverError(target, 'other-cluster', message)])
   // Stopped managers are started by the plan.
   if (running === undefined && managers.length > 0) {

@@ -72,7 +72,8 @@ export interface ServerDraft extends NodeIdentity {
 
 const defaultPort = 7470
 
-export function isMember({ identity }: ServerInfo, cluster: ServerPlanInput['cluster']): boolean {
+export function isMember({ identity, survivor }: ServerInfo, cluster: ServerPlanInput['cluster']): boolean {
+  if (survivor?.isMember) return false
   return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
 }
 
@@ -89,6 +90,7 @@ export function draftServers(planInput: ServerPlanInput): ServerDraft[] {
   // New servers copy their settings and port from an installed server, the `model`. A manager is preferred.
   const model = installed.find(({ identity }) => identity?.role === 'manager') ?? installed[0]
   const names = new Set([...realNodes(planInput), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
+  for (const { survivor } of servers) if (survivor !== undefined) names.add(survivor.name)
   return servers.map((info) => {
     const { name = '', address = '' } = info.identity ?? {}
     const identity = members.includes(info)
@@ -187,7 +189,7 @@ function newIdentity(
   const flag = (name: string) => flagValue(info.unit?.expanded.flags ?? [], name)
   // An interrupted join may have been admitted already.
   const admitted = cluster?.nodes?.find(({ id }) => id === info.identity?.node)
-  const name = admitted?.name ?? input?.name ?? freeName(info.hostname, names)
+  const name = admitted?.name ?? input?.name ?? info.survivor?.name ?? freeName(info.hostname, names)
   const port = parseHostPort(flag('listen') ?? model?.identity?.address ?? '')?.port || defaultPort
   const address = input?.address ?? flag('advertise') ?? info.addresses[0]
   return { name, address: address === undefined ? undefined : (parseHostPort(address) ?? { host: address, port }) }

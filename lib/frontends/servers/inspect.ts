@@ -60,6 +60,8 @@ export interface ServerInfo {
   readonly unit: SystemdUnit | undefined
   /** Set once a peer has begun to join or bootstrap a cluster here. `cluster` is empty until it has joined. */
   readonly identity: Readonly<Record<'cluster' | 'node' | 'name' | 'role' | 'address', string>> | undefined
+  /** In a rebuild: the server's node in the cluster that wrote the backup. `isMember` is true until it has been taken over. */
+  readonly survivor?: { readonly node: string; readonly name: string; readonly isMember: boolean }
 }
 
 export interface SystemdUnit extends UnitText {

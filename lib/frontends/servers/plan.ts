@@ -13,6 +13,7 @@ import { archOf, describeNodeSource, nodeWarnings, oldestNode, skeinIn } from '.
 import { planRouting, type RoutingWork, routingBlockers, routingNeed, routingSteps } from './routing-plan.js'
 import { changeFlags, flagValue, inheritedSettings, letsEncrypt, webPorts } from './settings.js'
 import { serverError } from './ssh.js'
+import { leavingAdvice } from './survivors.js'
 import { expandUnitArgs, serverPaths } from './unit.js'
 
 export interface ServerWork extends ServerDraft {
@@ -110,7 +111,10 @@ function* stepsOf(work: ServerWork): Generator<string> {
   if (folder !== (adoptAs ?? info.current)) yield `install skein ${skeinIn(folder)}, with ${describeNodeSource(work.source)}`
   if (work.needsAcme) yield 'install acme-client'
   yield* routingSteps(work.routing)
-  if (work.asideAs) yield `move the directory of the removed node to ${work.asideAs}`
+  if (info.survivor?.isMember)
+    yield `TAKE OVER from the cluster ${info.identity?.cluster}, which has no quorum: stop its peer and containers`
+  if (info.survivor && work.isNew) yield "keep this server's volumes and directories, and use them in place of the backup's"
+  if (work.asideAs) yield `move the directory of the ${info.survivor ? 'old' : 'removed'} node to ${work.asideAs}`
   if (Object.keys(work.files).length > 0) yield `write ${Object.keys(work.files).join(', ')}`
   for (const rule of work.rules) yield `ufw ${rule}`
   for (const source of work.staleSources) yield `delete the ufw rule for ${source}, which no server has any more`
@@ -154,11 +158,8 @@ function* problemsOf(work: ServerWork, { cluster, build }: ServerPlanInput) {
   const { info, needsDocker } = work
   const { identity, unit, docker, dir } = info
   const problem = (reason: string, text: string) => serverError(info.target, reason, text)
-  if (identity?.cluster && cluster?.id !== undefined && identity.cluster !== cluster.id)
-    yield problem(
-      'other-cluster',
-      `${dir} belongs to another cluster, ${identity.cluster}; first run skein server rm SERVER --purge in that one`,
-    )
+  if (identity?.cluster && cluster?.id !== undefined && identity.cluster !== cluster.id && !info.survivor?.isMember)
+    yield problem('other-cluster', `${dir} belongs to another cluster, ${identity.cluster}; first ${leavingAdvice(info)}`)
   if (!info.hasSystemd || !info.hasGlibc || archOf(info) === undefined)
     yield problem(
       'system',

@@ -4,13 +4,15 @@
  */
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
+import { listBackups } from '../../features/backup/stored-runs.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
-import { differenceOf, type RunRequest, type RunRestoreHeader, restoreMarkerFile } from '../../peer/offline/restore-marker.js'
+import type { RunRestoreHeader } from '../../peer/offline/restore-marker.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild.js'
 import type { InspectedServer } from './inspect.js'
-import { type Shell, serverError } from './ssh.js'
+import type { Shell } from './ssh.js'
+import { checkTakeover, findResumed, type HasQuorum, membersAmong, returnInnerData, withSurvivors } from './survivors.js'
 
 /** The off-site backup from which `addServers` bootstraps the cluster. */
 export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<RestoreVolumesOptions, 'onProgress'> {
@@ -25,20 +27,31 @@ export type BootstrapBackup = Awaited<ReturnType<typeof openBootstrapBackup>>
 
 /**
  * Opens the backup before any server is changed. If the servers already belong to a cluster, it must come from an earlier attempt
- * at the same restore.
+ * at the same restore, or be the backup's own cluster without a quorum.
  * @throws {SkeinError} ERR_SKEIN_SERVER, and the errors of opening a backup
  * @internal
  */
 export async function openBootstrapBackup(
   o: RestoreServersOptions,
-  servers: readonly InspectedServer[],
+  inspected: readonly InspectedServer[],
+  hasQuorum: HasQuorum,
   signal: AbortSignal | undefined,
 ) {
   const { rehearse: isRehearsal = false, skipCompletedJobs, onProgress, run: requested, ...source } = o
   rejectNonBooleans('addServers', { rehearse: isRehearsal, skipCompletedJobs })
-  const earlier = await earlierRun(servers, { url: source.url, run: requested, isRehearsal, skipCompletedJobs })
+  const request = { url: source.url, run: requested, isRehearsal, skipCompletedJobs }
+  const members = await membersAmong(inspected)
+  const hasBackups = async (cluster: string) =>
+    (await listBackups({ url: source.url, s3: source.s3, signal })).some((each) => each.cluster === cluster)
+  const resumed = await findResumed(members, request, hasBackups, hasQuorum)
+  const earlier = resumed?.marker?.run
   const run = await openSource('addServers: restore', { ...source, run: earlier ?? requested, signal }, systemClock)
+  const { cluster, volumes } = run.manifest
+  const others = members.filter((each) => each.cluster !== resumed?.cluster)
+  await checkTakeover(others, { cluster, requested: request, servers: inspected }, hasQuorum)
+  const servers = isRehearsal ? inspected : await withSurvivors(inspected, cluster)
   return {
+    servers,
     summary: `${earlier ? 'resume the' : 'bootstrap a new cluster as a'} ${isRehearsal ? 'test restore' : 'restore'} of the backup ${run.name}`,
     notes: [
       ...warningsOf(run),
@@ -60,19 +73,14 @@ export async function openBootstrapBackup(
       return lines.split('\n').filter(Boolean)
     },
     /** Call when all servers have joined. */
-    finish: (cluster: Cluster) => cluster.rebuild.restoreVolumes({ ...source, signal, onProgress }),
+    async finish({ rebuild }: Cluster) {
+      for (const server of servers)
+        await returnInnerData(
+          server,
+          volumes.map(({ binding }) => binding),
+        )
+      const keepOn = servers.flatMap(({ info }) => info.survivor?.name ?? [])
+      return await rebuild.restoreVolumes({ ...source, signal, onProgress, keepOn })
+    },
   }
-}
-
-async function earlierRun(servers: readonly InspectedServer[], requested: RunRequest): Promise<string | undefined> {
-  const members = servers.filter(({ info }) => info.identity?.cluster)
-  const read = ({ shell, info }: InspectedServer) =>
-    shell.run('cat "$1" 2>/dev/null || true', { args: [`${info.dir}/${restoreMarkerFile}`] })
-  const [text] = (await Promise.all(members.map(read))).filter(Boolean)
-  const marker = text === undefined ? undefined : (JSON.parse(text) as RunRequest)
-  const difference = marker && differenceOf(marker, requested)
-  if (members[0] === undefined || (marker !== undefined && difference === undefined)) return marker?.run
-  const { target, dir, identity } = members[0].info
-  const message = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`
-  throw serverError(target, 'other-cluster', message)
 }

@@ -2,8 +2,9 @@
  * Runs one task's health and readiness checks for its task runner, and reports their results as the task's reason.
  * A failed health check ends the task. A failed readiness check only takes it out of the traffic until it passes again.
  */
-import { driverPhrases } from '../../model/legacy-text/tasks.js'
+
 import type { Clock } from '../../base/clock.js'
+import { driverPhrases } from '../../model/legacy-text/tasks.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { effectiveHealth, type HealthCheck } from '../../model/spec/health.js'
 import { taskReason } from '../../model/tasks/task-status.js'

@@ -5,8 +5,8 @@
  */
 import { posix } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { listPaths } from './mirror/changes.js'
 import type { Entry } from './mirror/changes.js'
+import { listPaths } from './mirror/changes.js'
 import type { ReadEntry } from './tar-reader.js'
 
 export interface ArchiveItem {

@@ -60,7 +60,17 @@ export async function* changesOfTar(
     yield* parents(parentOf(path), of)
     directories.add(path)
     const { mode, uid, gid } = (isAtOrBelow(path, mountedPath) && destination.top) || impliedDirectory
-    yield* remote.enter({ path, type: 'directory', mode, uid, gid, modifiedUs: of.modifiedUs, sizeBytes: 0, link: '', isSparse: false })
+    yield* remote.enter({
+      path,
+      type: 'directory',
+      mode,
+      uid,
+      gid,
+      modifiedUs: of.modifiedUs,
+      sizeBytes: 0,
+      link: '',
+      isSparse: false,
+    })
   }
   const withAttributes: string[] = []
   const appleDoubles: string[] = []

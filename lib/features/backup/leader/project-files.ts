@@ -14,17 +14,13 @@ import type { StackNode, StackRef } from '../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { FilesItem, LeftOut, RunFiles, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
-import {
-  type ProjectPath,
-  projectPathsOf,
-  stackNodeOf,
-} from '../../../protocol/store/resources/stack/queries.js'
+import { type ProjectPath, projectPathsOf, stackNodeOf } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../../runtime/files/mirror-to-tar.js'
-import { readFiles, stateOfFiles } from '../../volumes/stacks/read-files.js'
 import { presentFiles, projectsIn, unmountedPath } from '../../volumes/stacks/projects.js'
+import { readFiles, stateOfFiles } from '../../volumes/stacks/read-files.js'
 import { transferError } from '../../volumes/transfers/begin.js'
 import { throwIfAborted } from '../off-site/target.js'
 
@@ -56,7 +52,9 @@ export function plannedFiles(view: StoreView): readonly RunFiles[] {
 }
 
 function savedPaths(view: StoreView): readonly SavedPath[] {
-  const all = projectsIn(view).flatMap(({ mounted, composePaths: _, ...rest }) => mounted.map((project) => ({ ...rest, project })))
+  const all = projectsIn(view).flatMap(({ mounted, composePaths: _, ...rest }) =>
+    mounted.map((project) => ({ ...rest, project })),
+  )
   const isMounted = ({ stack, project }: SavedPath): boolean =>
     all.some((each) => !each.isDown && stackKey(each.stack) === stackKey(stack) && isWithin(project.path, each.project.path))
   return all.filter((each) => !each.isDown || !isMounted(each))
@@ -86,7 +84,9 @@ export async function findComposeFiles(deps: FeatureDeps, of: StackRef): Promise
 }
 
 function composeFileAt(view: StoreView, of: StackRef, path: string): SavedPath | undefined {
-  const found = projectsIn(view).find(({ stack, composePaths }) => stackKey(stack) === stackKey(of) && composePaths.includes(path))
+  const found = projectsIn(view).find(
+    ({ stack, composePaths }) => stackKey(stack) === stackKey(of) && composePaths.includes(path),
+  )
   return found && { ...found, project: unmountedPath(path) }
 }
 
@@ -137,7 +137,11 @@ export async function* archiveFiles(
     throwIfAborted(signal)
     why = `the project path ${path} cannot be read: ${messageOf(error).slice(0, reasonCharsMax).toWellFormed()}`
   }
-  if (!isDown && project.mounts.length > 0 && why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
+  if (
+    !isDown &&
+    project.mounts.length > 0 &&
+    why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why
+  )
     await store.submit([{ op: 'stackNode.filesRead', ...of, path, ...(why && { why }) }], { by: 'leader', signal })
   yield why === undefined
     ? { type: 'archived', omissions }

@@ -282,7 +282,11 @@ async function saveComposeFiles(deps: BackupRunDeps, writer: ObjectWriter, proje
       },
     )
     const mounts = [{ service: of.stack, mount: '' }]
-    const saved = await saveProjectFiles(deps, writer, paths.map((path) => ({ ...of, path, services, mounts })))
+    const saved = await saveProjectFiles(
+      deps,
+      writer,
+      paths.map((path) => ({ ...of, path, services, mounts })),
+    )
     files.push(...saved.files)
     warnings.push(...saved.omissions, ...saved.unsaved.map(({ why }) => `the backup lacks a Compose file of ${label}: ${why}`))
   }

@@ -93,7 +93,13 @@ export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise
 }
 
 /** @param outline What `outlineOrThrow` has made of `parsed`. */
-export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: StackPayloads, cwd: string, filesRead: readonly string[] = []): Stack {
+export function stackOf(
+  parsed: ParsedFiles,
+  outline: StackOutline,
+  payloads: StackPayloads,
+  cwd: string,
+  filesRead: readonly string[] = [],
+): Stack {
   const { paths, files } = parsed
   const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
   // The Compose files and the files of secrets, which `x-skein-files` does not upload.

@@ -133,7 +133,12 @@ const rules: readonly Rule[] = [
 
 export function inComposeMode(stack: Stack, cluster: ModeContext, stackHost: StackHost): Stack {
   const { host, dir, files } = stackHost
-  const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }), ...(files && { [modeLabels.files]: files }) }
+  const labels = {
+    [modeLabels.mode]: 'compose',
+    [modeLabels.node]: host.name,
+    ...(dir && { [modeLabels.dir]: dir }),
+    ...(files && { [modeLabels.files]: files }),
+  }
   const members = membersOf(stack).map((input) =>
     rules
       .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))

@@ -50,7 +50,12 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
  * @param filesRead The files from which the stack was loaded there.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function chooseStackHost(stack: Stack, context: ModeContext, dir: string | undefined, filesRead: readonly string[] = []): StackHost {
+export function chooseStackHost(
+  stack: Stack,
+  context: ModeContext,
+  dir: string | undefined,
+  filesRead: readonly string[] = [],
+): StackHost {
   const labels = findComposeModeService(stack, context.running)?.labels
   // The services without a placement of their own, which will run on the stack's node.
   const followers = stack.services.filter(followsStack)

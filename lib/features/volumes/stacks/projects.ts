@@ -11,9 +11,9 @@ import {
   composeStacks,
   type ProjectPath,
   projectPathsAmong,
+  type StackSpec,
   stackNodeOf,
   stackSpecsOf,
-  type StackSpec,
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
@@ -66,7 +66,11 @@ function removedProjects(view: StoreView): readonly Project[] {
 }
 
 /** Those of the paths that are files on the node. A directory does not count, because `.env` is often a Python environment. */
-export async function presentFiles({ engines }: TransferDeps, node: string, paths: readonly string[]): Promise<readonly string[]> {
+export async function presentFiles(
+  { engines }: TransferDeps,
+  node: string,
+  paths: readonly string[],
+): Promise<readonly string[]> {
   const inspections = paths.length === 0 ? [] : await engines.call(node, 'inspectData', { sources: paths }, readFilesTimeoutMs)
   const possible = paths.filter((_, at) => inspections[at]?.state !== 'missing')
   // The peer's user may not be able to see them, so they are inspected from a container.

@@ -5,8 +5,8 @@
  */
 
 import * as v from 'valibot'
-import { levelFor } from '../../../model/capabilities.js'
 import { SkeinError } from '../../../base/errors.js'
+import { levelFor } from '../../../model/capabilities.js'
 import type { Retention, S3Access } from '../../../model/data/off-site.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'

@@ -39,12 +39,14 @@ export interface VolumePlacement {
   readonly isShared?: boolean
   /** Set for a removed slot's directory that fits no node. It stays in the backup, and does not fail the rebuild. */
   readonly isLeftOver?: boolean
+  /** Set for data that its node still had. It is used in place of the backup's. */
+  readonly isKept?: boolean
   /** Why it waits, with the remedy. */
   readonly why?: string
 }
 
 /** Where a stack in Compose mode goes. Its volumes and project files follow it. */
-export interface StackPlacement extends Omit<VolumePlacement, 'name' | 'isShared' | 'isLeftOver'> {
+export interface StackPlacement extends Omit<VolumePlacement, 'name' | 'isShared' | 'isLeftOver' | 'isKept'> {
   /** The stack's name. */
   readonly name: string
   /** Its project files, directories and Compose files that have not returned yet. */
@@ -76,6 +78,8 @@ export interface RestoreVolumesOptions extends Omit<RunSource, 'run'>, WarningOp
   readonly wait?: boolean | undefined
   /** Places nothing until this many nodes are ready. Default 1. */
   readonly nodes?: number | undefined
+  /** The names of nodes that have survived with their data. What they had and still have is used in place of the backup's. */
+  readonly keepOn?: readonly string[] | undefined
   /** Receives each step. */
   readonly onProgress?: ((event: RebuildEvent) => void) | undefined
 }
@@ -130,6 +134,13 @@ export const rebuildMethods = {
     ...forAdmins,
     params: v.strictObject({ archives: v.array(archive) }),
     result: returns<RebuildPlan>(),
+    effect: 'read',
+  }),
+  /** The lost data that these nodes had in the old cluster, and still have. Fails unless all their engines respond. */
+  'rebuild.surviving': defineMethod({
+    ...forAdmins,
+    params: v.strictObject({ nodes: v.array(shortText) }),
+    result: returns<readonly VolumePlacement[]>(),
     effect: 'read',
   }),
   /** Without `service`, ends the rehearsal. */

@@ -191,7 +191,17 @@ export class DockerDriver {
       }
       return { dir, release }
     }
-    const deps = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, pauses: this.#pauses, retained: this.retained }
+    const deps = {
+      engine: this.#engine,
+      node,
+      dir,
+      host,
+      cluster,
+      nodeName,
+      reserve,
+      pauses: this.#pauses,
+      retained: this.retained,
+    }
     this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(deps))
     return this.#transfers
   }

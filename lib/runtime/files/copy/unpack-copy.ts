@@ -130,7 +130,7 @@ async function write(file: Buffer, entry: ReadEntry): Promise<void> {
 async function writeSparse(handle: FileHandle, entry: ReadEntry, sizeBytes: number): Promise<void> {
   await handle.truncate(sizeBytes)
   for await (const [at, block] of blocksOf(entry, sizeBytes))
-    for (let done = isZero(block) ? block.length : 0; done < block.length; )
+    for (let done = isZero(block) ? block.length : 0; done < block.length;)
       done += (await handle.write(block, done, block.length - done, at + done)).bytesWritten
 }
 

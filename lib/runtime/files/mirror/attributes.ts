@@ -4,7 +4,14 @@
  * @see xattr(7)
  */
 import { constants } from 'node:os'
-import { type Attributes, attributesBytesMax, displayPath, isCopiedAttribute, PermanentMirrorError, sizeOfAttributes } from './changes.js'
+import {
+  type Attributes,
+  attributesBytesMax,
+  displayPath,
+  isCopiedAttribute,
+  PermanentMirrorError,
+  sizeOfAttributes,
+} from './changes.js'
 
 const { ENOENT, ENOTDIR, ENOTSUP, ENODATA } = constants.errno
 /** Linux limits both a value and the list of names to this size. */

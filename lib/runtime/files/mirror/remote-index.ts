@@ -4,7 +4,15 @@
  */
 import { createCipheriv, randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { displayPath, type Entry, type ImportDestination, isZero, type MirrorChange, mirrorBlockBytes, PermanentMirrorError } from './changes.js'
+import {
+  displayPath,
+  type Entry,
+  type ImportDestination,
+  isZero,
+  type MirrorChange,
+  mirrorBlockBytes,
+  PermanentMirrorError,
+} from './changes.js'
 
 interface Known {
   readonly entry: Entry

@@ -78,7 +78,10 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChang
   if (command.type === 'send') {
     // Managers recognise this text; see `model/legacy-text/transfer`, which the mover cannot import.
     if (!handlesAttributes())
-      yield { type: 'warning', text: `ACLs and extended attributes are not kept, because Node.js on ${command.node} lacks node:ffi` }
+      yield {
+        type: 'warning',
+        text: `ACLs and extended attributes are not kept, because Node.js on ${command.node} lacks node:ffi`,
+      }
     return yield* sendChanges(roots, remote, { ...command, nestedMounts })
   }
   if (command.type === 'learn') remote = await RemoteIndex.of(input)

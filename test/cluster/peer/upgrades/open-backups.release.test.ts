@@ -18,7 +18,10 @@ for (const [format, word, names] of [
 ] as const)
   t.test(`the volumes and project files in a backup of format ${format} open`, async (t) => {
     const backup = await openBackup(storedFormat(format, `format ${word} backup`).offSite)
-    t.same(backup.volumes.map(({ name }) => name), names)
+    t.same(
+      backup.volumes.map(({ name }) => name),
+      names,
+    )
     for (const volume of names) {
       const target = join(freshDir(t), 'fetched')
       await backup.fetch({ volume }, target)

@@ -8,7 +8,11 @@ const lab = await enterLab()
 t.setTimeout(3_600_000)
 const engine = await lab.startEngine()
 await engine.importBusybox()
-const peer = await createPeer({ dir: lab.dir(), listen: `${lab.here.address}:0`, drivers: [dockerDriver({ socket: engine.socket })] })
+const peer = await createPeer({
+  dir: lab.dir(),
+  listen: `${lab.here.address}:0`,
+  drivers: [dockerDriver({ socket: engine.socket })],
+})
 t.teardown(() => peer.stop())
 
 t.test('200 backups of a database that is probed every second never leave it frozen', async (t) => {

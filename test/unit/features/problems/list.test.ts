@@ -390,5 +390,7 @@ t.test('a task that skein cannot unpause is critical, also beside healthy ones',
     return listOf(sim)
   }
   t.match(listWith('the check fails'), [{ severity: 'warning' }])
-  t.match(listWith(`${driverPhrases.frozen}; run docker restart abc there`), [{ severity: 'critical', detail: /docker restart abc/ }])
+  t.match(listWith(`${driverPhrases.frozen}; run docker restart abc there`), [
+    { severity: 'critical', detail: /docker restart abc/ },
+  ])
 })

@@ -39,7 +39,14 @@ t.test('files and folders are listed, read and fetched', needsPosix, async (t) =
   t.match(backup.volumes, [{ name: 'data' }, { name: 'data', namespace: 'team' }])
   const listed = async (at: object) =>
     (await Array.fromAsync(backup.list({ volume, ...at }))).map(({ path, link }) => (link ? `${path}>${link}` : path))
-  t.same(await listed({ path: '/docs/' }), ['docs', 'docs/deep', 'docs/out>/etc/passwd', 'docs/same>a', 'docs/same2>a', 'docs/é.txt'])
+  t.same(await listed({ path: '/docs/' }), [
+    'docs',
+    'docs/deep',
+    'docs/out>/etc/passwd',
+    'docs/same>a',
+    'docs/same2>a',
+    'docs/é.txt',
+  ])
   t.same(await listed({ namespace: 'team' }), ['theirs'])
   t.equal(await text(backup.read({ volume, path: 'docs/é.txt' })), 'accent')
   t.equal(await text(backup.read({ volume, path: 'docs/same' })), 'first')

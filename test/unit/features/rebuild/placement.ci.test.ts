@@ -134,7 +134,7 @@ const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string
   [
     'a volume that any machine still has is neither replaced nor restored beside it',
     { nodes: { n1: {}, n2: { found: ['va'] } }, lost: { va: 'h1', vb: 'h1' } },
-    { va: /n2 already has a volume va; remove it there, or keep it with `skein volume bind va n2`/, vb: 'n1' },
+    { va: /n2 already has a volume va, which may be newer than the backup; keep it with `skein volume bind va n2`/, vb: 'n1' },
   ],
   ['data that the backup lacks waits', { nodes: two, lost: { va: 'h1' }, archives: { va: null } }, { va: /the backup lacks it/ }],
   [

@@ -56,17 +56,24 @@ t.test('an export keeps the attributes and its checksum', needsLinux, async (t) 
   const archive = await archiveOf(`${dir}/from`)
   await importArchive(`${dir}/to`, archive)
   t.strictSame(readTree(`${dir}/to`), readTree(`${dir}/from`))
-  await t.rejects(importArchive(`${dir}/bad`, Buffer.from(archive.toString('latin1').replace('xxx', 'xyx'), 'latin1')), /checksum/)
+  await t.rejects(
+    importArchive(`${dir}/bad`, Buffer.from(archive.toString('latin1').replace('xxx', 'xyx'), 'latin1')),
+    /checksum/,
+  )
 })
 
-t.test('GNU tar and skein read the attributes that the other has written', { ...needsPrograms('tar'), ...(needsLinux.skip && needsLinux) }, async (t) => {
-  const dir = attributedTree(t)
-  const flags = ['--xattrs', '--xattrs-include=*']
-  fs.mkdirSync(`${dir}/unpacked`)
-  execFileSync('tar', [...flags, '-xC', `${dir}/unpacked`], { input: await archiveOf(`${dir}/from`) })
-  await importArchive(`${dir}/to`, execFileSync('tar', [...flags, '-cC', `${dir}/from`, '.']))
-  for (const tree of ['unpacked', 'to']) t.same(readAttributes(`${dir}/${tree}/file`, '0'), ofFile, tree)
-})
+t.test(
+  'GNU tar and skein read the attributes that the other has written',
+  { ...needsPrograms('tar'), ...(needsLinux.skip && needsLinux) },
+  async (t) => {
+    const dir = attributedTree(t)
+    const flags = ['--xattrs', '--xattrs-include=*']
+    fs.mkdirSync(`${dir}/unpacked`)
+    execFileSync('tar', [...flags, '-xC', `${dir}/unpacked`], { input: await archiveOf(`${dir}/from`) })
+    await importArchive(`${dir}/to`, execFileSync('tar', [...flags, '-cC', `${dir}/from`, '.']))
+    for (const tree of ['unpacked', 'to']) t.same(readAttributes(`${dir}/${tree}/file`, '0'), ofFile, tree)
+  },
+)
 
 t.test('a transfer fails if the receiver cannot keep an attribute', needsLinux, async (t) => {
   const dir = attributedTree(t)

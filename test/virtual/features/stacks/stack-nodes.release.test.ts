@@ -214,7 +214,9 @@ async function withComposeFiles(t: Test) {
   mkdirSync(`${dir}/env`)
   writeFileSync(`${dir}/env/web`, 'EDITION=1')
   await client.stacks.deploy(project)
-  const saved = Object.fromEntries(['compose.yaml', 'compose.override.yml', '.env', 'env/web'].map((name) => [`${dir}/${name}`, name]))
+  const saved = Object.fromEntries(
+    ['compose.yaml', 'compose.override.yml', '.env', 'env/web'].map((name) => [`${dir}/${name}`, name]),
+  )
   for (const [path, text] of Object.entries({ ...saved, [`${dir}/notes.txt`]: 'unrelated' })) h1.write(path, text)
   const filesOf = (host: FileHost) => Object.fromEntries(Object.keys(saved).map((path) => [path, host.read(path)]))
   return { ...made, saved, filesOf }
@@ -233,6 +235,27 @@ for (const isDown of [false, true])
     t.strictSame([filesOf(host), contentsOf(host)], [saved, data])
     t.match(await peer.rebuild.status(), { waiting: 0 })
   })
+
+t.test('a rebuild keeps the data of a survivor, and restores only what that has lost', async (t) => {
+  const { client, h1, first, dir: project, target, data, contentsOf } = await setUp(t)
+  await client.backups.run(target)
+  await first.stop()
+  const newer = { 'shop_db/rows': 'newer', [`${project}/web.conf`]: 'edited' }
+  for (const [path, text] of Object.entries(newer)) h1.write(path, text)
+  rmSync(h1.at(`${project}/cache`), { recursive: true })
+  const dir = freshDir(t)
+  await restoreRun({ ...target, dir, name: 'new' })
+  const peer = await startPeer(t, { dir, drivers: [new FileHost(t).driver()] })
+  await t.rejects(peer.rebuild.restoreVolumes({ ...target, keepOn: ['h1'] }), rejected(/h1 may have newer data/))
+  await startPeer(t, { name: 'h1', dir: freshDir(t), join: await peer.invite('worker'), drivers: [h1.driver()] })
+  const restored = await peer.rebuild.restoreVolumes({ ...target, nodes: 2, keepOn: ['h1'] })
+  t.same(
+    restored.map(({ name }) => name),
+    [`${project}/cache@shop_cache.1`],
+  )
+  await runsOn(peer, 'h1')
+  t.strictSame(contentsOf(h1), { ...data, ...newer })
+})
 
 t.test('Compose files follow a move and the loss of a node, but a deleted one does not return with a volume', async (t) => {
   const { client, h1, h2, dir, target, saved, filesOf, second, admin, enter } = await withComposeFiles(t)
@@ -256,10 +279,14 @@ t.test('a restore under another name stops no task, and refuses a name that is i
   await client.backups.run(target)
   h1.write('shop_db/rows', 'newer')
   const started = [...h1.started]
-  const restore = (as: string, more = {}, name = 'shop_db') => client.rebuild.restoreVolume(name, target, { as, to: 'h2', ...more })
+  const restore = (as: string, more = {}, name = 'shop_db') =>
+    client.rebuild.restoreVolume(name, target, { as, to: 'h2', ...more })
   t.match(await restore('old_db'), { phase: 'done', volumes: ['old_db'] })
   await restore('old_cache', {}, `${dir}/cache`)
-  t.strictSame([h2.read('old_db/rows'), h2.read('old_cache/keys'), h1.read('shop_db/rows'), h1.started], ['order', 'key', 'newer', started])
+  t.strictSame(
+    [h2.read('old_db/rows'), h2.read('old_cache/keys'), h1.read('shop_db/rows'), h1.started],
+    ['order', 'key', 'newer', started],
+  )
   const mounts = [{ type: 'volume', source: 'planned', target: '/data' } as const]
   await client.services.create({ name: 'idle', mode: { replicas: 0 }, task: { image: base.image, command: ['serve'], mounts } })
   for (const name of ['old_db', 'shop_db', 'planned']) await t.rejects(restore(name), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, name)

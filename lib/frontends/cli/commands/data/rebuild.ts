@@ -37,7 +37,8 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
     if (event.type === 'bytes' && clock.now() - printedAtMs < progressEveryMs) return
     printedAtMs = clock.now()
     if (event.type === 'bytes') print(`${nameOf(event.volume)}:${amountText(event.doneBytes, event.totalBytes)}`)
-    if (event.type === 'restored') print(`✔ ${nameOf(event.volume)}: restored on ${event.volume.to}`)
+    if (event.type === 'restored')
+      print(`✔ ${nameOf(event.volume)}: ${event.volume.isKept ? 'kept as it is' : 'restored'} on ${event.volume.to}`)
     if (event.type === 'failed') print(`✘ ${nameOf(event.volume)} is not restored, and its tasks wait: ${event.error.message}`)
     if (event.type === 'failed' && isSkeinError(event.error, 'ERR_SKEIN_CORRUPT')) {
       // The data directory is already bootstrapped, so `--restore` with another backup would be refused.

@@ -211,7 +211,8 @@ async function unpin(session: CliSession, id: string): Promise<ExitCode> {
 
 async function restore(session: CliSession, name: string, flags: Flags): Promise<ExitCode> {
   const { to, copy, all, from: url, run, as, force = false } = flags
-  if (url === undefined && (run ?? as) !== undefined) throw invalidOption('from', 'specify the backup location with --from URL', url)
+  if (url === undefined && (run ?? as) !== undefined)
+    throw invalidOption('from', 'specify the backup location with --from URL', url)
   if (url !== undefined) {
     const source = { ...targetAt(session.deps, url), run, passphrase: await passphraseOf(session) }
     const { rebuild } = await session.cluster()

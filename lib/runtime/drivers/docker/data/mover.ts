@@ -175,7 +175,13 @@ async function bodyOf(
     }),
   ]
   return {
-    Cmd: [process.execPath, ...nodeFlags, '/skein/program/skein-mover.js', '/skein/socket/s', ...roots.map((root) => root.replace(/\/$/, ''))],
+    Cmd: [
+      process.execPath,
+      ...nodeFlags,
+      '/skein/program/skein-mover.js',
+      '/skein/socket/s',
+      ...roots.map((root) => root.replace(/\/$/, '')),
+    ],
     Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16', `GRAFTS=${JSON.stringify(nestedMounts)}`],
     StopSignal: 'SIGKILL',
     HostConfig: {

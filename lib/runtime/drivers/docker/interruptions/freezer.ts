@@ -9,7 +9,11 @@ export interface Freezer {
 }
 
 /** Undefined unless the process is visible from here, and belongs to the container. */
-export function freezerOf(container: string, pid: number, cgroups = readSmallFile(`/proc/${pid}/cgroup`) ?? ''): Freezer | undefined {
+export function freezerOf(
+  container: string,
+  pid: number,
+  cgroups = readSmallFile(`/proc/${pid}/cgroup`) ?? '',
+): Freezer | undefined {
   // A container that manages cgroups has its processes in a child of its own cgroup.
   const pathIn = (line: RegExp): string | undefined => {
     const names = line.exec(cgroups)?.[1]?.split('/') ?? []

@@ -33,7 +33,11 @@ t.test('one small file needs bounded memory and disk', { skip: process.platform 
   // With `ulimit -f 1`, writing more than one block to any file kills the command.
   const command = [process.execPath, '--import', reportsMemory, cli, 'backups', 'get', url, 'data', 'small']
   const env = { PATH: process.env.PATH, HOME: `${dir}/work`, SKEIN_PASSPHRASE: passphrase, NODE_DISABLE_COMPILE_CACHE: '1' }
-  const output = execFileSync('sh', ['-c', 'ulimit -f 1; exec "$@"', 'sh', ...command], { cwd: `${dir}/work`, env, encoding: 'utf8' })
+  const output = execFileSync('sh', ['-c', 'ulimit -f 1; exec "$@"', 'sh', ...command], {
+    cwd: `${dir}/work`,
+    env,
+    encoding: 'utf8',
+  })
   t.same([readdirSync(`${dir}/work`), readFileSync(`${dir}/work/small`, 'utf8')], [['small'], 'hello'])
   const usedMiB = Number(output.trim().split('\n').at(-1)) / 1024
   t.ok(usedMiB < 400, `${usedMiB} MiB`)

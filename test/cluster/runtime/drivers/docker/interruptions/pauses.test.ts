@@ -33,7 +33,9 @@ function setUp(patienceMs?: number) {
     if (exec !== undefined) return action === 'start' ? Object.assign(exec, { Running: true }).socket : { ...exec }
     if (id === 'json') {
       const Mounts = [{ Type: 'volume', Name: 'data', RW: true }]
-      return [{ Id: 'db', Names: ['/db'], Labels: { [dockerLabels.node]: 'n' }, Mounts, State: state.Paused ? 'paused' : 'running' }]
+      return [
+        { Id: 'db', Names: ['/db'], Labels: { [dockerLabels.node]: 'n' }, Mounts, State: state.Paused ? 'paused' : 'running' },
+      ]
     }
     if (action === 'json') return { State: state, ExecIDs: [...execs.keys()] }
     if (action === 'exec') return { Id: add() }
