@@ -252,6 +252,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'peer/client/connect.ts',
     'features/backup/backup-file.ts',
     'features/backup/stored-runs.ts',
+    'features/rebuild/open-backup.ts',
     'features/problems/service-health.ts',
     'peer/create-peer.ts',
     'peer/options.ts',
@@ -302,6 +303,7 @@ t.test("a running peer writes files only through their disk's queue", async (t) 
   const exempt = [
     ...['base/storage/', 'raft/wal/', 'frontends/', 'lab/', 'peer/offline/', 'runtime/ingress/proxy/', 'runtime/routed/device'],
     ...['runtime/files/copy/', 'features/backup/backup-file', 'features/blobs/upload', 'features/volumes/volume-archives'],
+    'features/rebuild/browse',
   ]
   const writes = 'appendFile|chmod|chown|copyFile|cp|createWriteStream|mkdir|mkdtemp|rename|rm|rmdir|symlink|unlink|writeFile'
   const direct = new RegExp(`\\b(${writes})\\b[^}]*} from '(node:fs(/promises)?|.*/busy-files.js)'`)

@@ -3,7 +3,6 @@ import { lstat, rm } from 'node:fs/promises'
 import { basename, posix, resolve } from 'node:path'
 import { codeOf, messageOf, SkeinError } from '../../base/errors.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
-import { supports } from '../../model/capabilities.js'
 import { sourceOf } from '../../model/data/volume.js'
 import { invalidOption, rejectUnknownOptions } from '../../model/options.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
@@ -13,7 +12,7 @@ import { unpackEntries } from '../../runtime/files/copy/index.js'
 import { maskWithout } from '../../runtime/files/tar-attributes.js'
 import type { ReadEntry } from '../../runtime/files/tar-reader.js'
 import { blocksOf } from '../../runtime/files/tar-to-mirror.js'
-import { savedPathsOf } from '../backup/off-site/manifest.js'
+import { mayBeOutput, savedPathsOf } from '../backup/off-site/manifest.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
 import { type Selection, selectedItems, selfContainedItems } from './backup-entries.js'
 import { findSavedVolume } from './find-volume.js'
@@ -84,8 +83,7 @@ function selectionOf(run: OpenedBackup, at: BackupPath, signal: AbortSignal | un
     archive: () => archiveOf(run, holder, signal),
     // A directory inside another one is part of that one's archive.
     top: topOf(sourceOf(volume.binding).slice(sourceOf(holder.binding).length)),
-    // Older backups do not say which archives a command wrote.
-    mayBeScattered: holder.isOutput === true || !supports(run.manifest, 'lastOutputs'),
+    mayBeScattered: mayBeOutput(run.manifest, holder),
     notFound,
   }
 }

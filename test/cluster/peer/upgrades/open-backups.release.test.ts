@@ -12,7 +12,7 @@ import { storedFormat } from './stored-format.js'
 t.setTimeout(120_000)
 
 for (const [format, word, names] of [
-  [7, 'seven', ['shop_notes']],
+  [7, 'seven', ['notes']],
   [8, 'eight', ['shop_notes', '/srv/shop/web.conf']],
   [9, 'nine', ['shop_notes', '/srv/shop/web.conf']],
 ] as const)
