@@ -13,7 +13,7 @@ export interface Selection {
   archive(): AsyncIterable<Uint8Array>
   /** The entry path of the file or folder. */
   readonly top: string
-  /** A backup command may write a folder's entries in any order. skein writes them together. */
+  /** A backup command wrote the archive, so a later version of a file may come anywhere. */
   readonly mayBeScattered: boolean
   notFound(): SkeinError
 }
@@ -24,12 +24,13 @@ export interface Selection {
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_BAD_MESSAGE
  */
 export async function* selectedItems(selection: Selection): AsyncGenerator<ArchiveItem> {
-  let isFound = false
+  let [isFound, isFolder] = [false, false]
   for await (const item of allItems(selection)) {
     if (isAtOrBelow(item.entry.path, selection.top)) {
       isFound = true
+      isFolder ||= item.entry.type === 'directory' || item.entry.path !== selection.top
       yield item
-    } else if (isFound && !selection.mayBeScattered) return
+    } else if (isFound && !isFolder && !selection.mayBeScattered) return
   }
   if (!isFound) throw selection.notFound()
 }

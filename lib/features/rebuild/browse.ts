@@ -12,7 +12,7 @@ import { unpackEntries } from '../../runtime/files/copy/index.js'
 import { maskWithout } from '../../runtime/files/tar-attributes.js'
 import type { ReadEntry } from '../../runtime/files/tar-reader.js'
 import { blocksOf } from '../../runtime/files/tar-to-mirror.js'
-import { mayBeOutput, savedPathsOf } from '../backup/off-site/manifest.js'
+import { savedPathsOf } from '../backup/off-site/manifest.js'
 import type { OpenedBackup } from '../backup/off-site/read-run.js'
 import { type Selection, selectedItems, selfContainedItems } from './backup-entries.js'
 import { findSavedVolume } from './find-volume.js'
@@ -83,7 +83,7 @@ function selectionOf(run: OpenedBackup, at: BackupPath, signal: AbortSignal | un
     archive: () => archiveOf(run, holder, signal),
     // A directory inside another one is part of that one's archive.
     top: topOf(sourceOf(volume.binding).slice(sourceOf(holder.binding).length)),
-    mayBeScattered: mayBeOutput(run.manifest, holder),
+    mayBeScattered: holder.isOutput === true,
     notFound,
   }
 }

@@ -152,3 +152,8 @@ export function namesData(text: string, source: string): boolean {
   const words = text.replaceAll(';', ' ')
   return words.includes(`volume ${source} `) || words.includes(`directory ${source} `)
 }
+
+/** Whether a task's text, or a fault that its driver reports, says that skein has failed to unpause its container. */
+export function saysFrozen(text: string): boolean {
+  return text.includes(driverPhrases.frozen)
+}

@@ -2,7 +2,7 @@
  * Encodes and decodes why a task is in its state. The reason is sent and stored as a message with fixed wording, which every
  * release can parse, and optionally as a structured `reason`.
  */
-import { driverPhrases, legacyTaskText, parseTaskText } from '../legacy-text/tasks.js'
+import { legacyTaskText, parseTaskText, saysFrozen } from '../legacy-text/tasks.js'
 import { readTaskReason } from '../reasons/read-task.js'
 import { describeTaskReason, type TaskReason } from '../reasons/task.js'
 
@@ -103,5 +103,5 @@ export function withStatus<T extends TaskStatus>(target: T, { message, reason }:
 
 /** True if skein has paused the task's container, and has failed to resume it. */
 export function isFrozen(task: TaskWithReason): boolean {
-  return taskText(task).includes(driverPhrases.frozen)
+  return saysFrozen(taskText(task))
 }

@@ -5,7 +5,6 @@
 import { SkeinError } from '../../../base/errors.js'
 import { releaseLevel } from '../../../base/version.js'
 import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
-import { supports } from '../../../model/capabilities.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
 import { ofNewerRelease } from '../faults.js'
@@ -115,11 +114,6 @@ export function objectsOf({ first, count }: ManifestStream): readonly string[] {
 export function objectSizesOf(stream: ManifestStream): readonly (readonly [name: string, sizeBytes: number])[] {
   const storedBytes = stream.gzipBytes ?? stream.sizeBytes
   return objectsOf(stream).map((name, at) => [name, sealBytes + Math.min(objectBytes, storedBytes - at * objectBytes)])
-}
-
-/** Whether a backup command may have written the volume's archive. Older backups do not say. */
-export function mayBeOutput(manifest: BackupManifest, { isOutput }: ManifestVolume): boolean {
-  return isOutput === true || !supports(manifest, 'lastOutputs')
 }
 
 /** The project files and the Compose files. */

@@ -14,7 +14,7 @@ t.setTimeout(120_000)
 for (const [format, word, names] of [
   [7, 'seven', ['notes']],
   [8, 'eight', ['shop_notes', '/srv/shop/web.conf']],
-  [9, 'nine', ['shop_notes', '/srv/shop/web.conf']],
+  [9, 'nine', ['blog_notes', '/srv/blog/web.conf']],
 ] as const)
   t.test(`the volumes and project files in a backup of format ${format} open`, async (t) => {
     const backup = await openBackup(storedFormat(format, `format ${word} backup`).offSite)
