@@ -249,7 +249,11 @@ function leftOutLine(each: LeftOut): string {
 }
 
 function runText({ name, volumes, projectFiles = [], composeFiles = [], sizeBytes }: BackupRun): string {
-  const paths = projectFiles.length + composeFiles.length
-  const files = paths === 0 ? '' : `, with ${paths} project path${paths === 1 ? '' : 's'}`
-  return `backup ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}${files}, ${formatMemory(sizeBytes)}`
+  const counted = ({ length }: readonly string[], noun: string): string => `${length} ${noun}${length === 1 ? '' : 's'}`
+  const extras = [
+    ...(projectFiles.length === 0 ? [] : [counted(projectFiles, 'project path')]),
+    ...(composeFiles.length === 0 ? [] : [counted(composeFiles, 'Compose file')]),
+  ]
+  const files = extras.length === 0 ? '' : `, with ${extras.join(' and ')}`
+  return `backup ${name}: the state and ${counted(volumes, 'volume')}${files}, ${formatMemory(sizeBytes)}`
 }

@@ -77,12 +77,16 @@ export async function startSubjects(t: Test, root: string, logger: Logger): Prom
   t.teardown(() => raftRunner.stop())
   raftRunner.start()
 
+  const target = { url: pathToFileURL(join(dir, 'backups')).href, passphrase: 'a long passphrase' }
+  const opened = { ...target, url: pathToFileURL(freshDir(t)).href }
+  await peer.backups.run(opened)
   const queue = skein.createQueue(peer, 'mail')
   const owners: Readonly<Record<string, object>> = {
     AddedJob: await queue.add({}, { delayMs: 3_600_000 }),
     Cache: skein.createCache(peer, 'pages'),
     CronRegistration: await peer.cron('yearly', '0 0 1 1 *', noop),
     Dashboard: dashboard,
+    OpenBackup: await skein.openBackup(opened),
     Queue: queue,
     QueueWorker: await skein.createQueue(peer, 'idle').work(noop),
     Raft: raft,
@@ -91,7 +95,6 @@ export async function startSubjects(t: Test, root: string, logger: Logger): Prom
     TestAuthority: await skein.TestAuthority.make(),
   }
 
-  const target = { url: pathToFileURL(join(dir, 'backups')).href, passphrase: 'a long passphrase' }
   const core = () => ({
     id: 1,
     electionTick: 10,
@@ -115,6 +118,9 @@ export async function startSubjects(t: Test, root: string, logger: Logger): Prom
     'Webhooks.set': () => [{ url: 'http://127.0.0.1:1' }],
     'Backups.schedule': () => [{ ...target, cron: '@yearly' }],
     'Rebuilds.restoreVolumes': () => [target],
+    'OpenBackup.list': () => [{ volume: 'missing' }],
+    'OpenBackup.read': () => [{ volume: 'missing' }],
+    'OpenBackup.fetch': () => [{ volume: 'missing' }, join(dir, 'fetched')],
     'Peer.leave': () => [],
     'Replicated.propose': () => [1],
     'Replicated.query': () => [1],

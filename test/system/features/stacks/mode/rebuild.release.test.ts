@@ -86,7 +86,7 @@ t.test('every row, key and file is restored', { skip: imagesBlocker() ?? false, 
   t.strictSame([before.rows.split('\n').length, before.keys.split('\n').length], [2000, 300])
   t.strictSame(before.pages, [project['html/index.html'], project['html/img/logo.svg']])
   const backup = await skein(`backup --to ${url}`)
-  t.match(backup, { code: 0, text: '3 volumes, with 2 project paths' })
+  t.match(backup, { code: 0, text: '3 volumes, with 2 project paths and 1 Compose file' })
   t.notMatch(backup.text, 'left out')
 
   await peer.end('SIGKILL')
