@@ -177,6 +177,11 @@ export class JobAttempt {
       })
   }
 
+  /** The outcome in place of a step that the cluster cannot store. A step with only a `cause` still postpones the job. */
+  withoutStep({ keys, step, delayMs = 0 }: AttemptOutcome, refusal: SkeinError): AttemptOutcome {
+    return (keys ?? step?.data ?? step?.graph) === undefined ? { outcome: 'released', delayMs } : this.#failure(refusal)
+  }
+
   /** Never rejects. */
   async #run(): Promise<void> {
     const [{ handler, starter, locks, queue, namespace }, [id, data, , group, timeoutMs]] = [this.#deps, this.taken]

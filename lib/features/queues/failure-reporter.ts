@@ -36,7 +36,7 @@ export class FailureReporter {
       const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
       this.#track(lateReport?.then(() => this.#failed(attempt, undefined)) ?? this.#failed(attempt, failuresLeft))
     } else if ((ending.keys ?? ending.step) !== undefined && this.#deps.onFailed !== undefined)
-      this.#track(this.#checkCommit(attempt, ending))
+      this.#track(this.#checkCommit(attempt))
   }
 
   async settled(): Promise<void> {
@@ -54,10 +54,9 @@ export class FailureReporter {
   }
 
   /** Reports a failure if the cluster rejected the kv changes of `job.commit`, or a step. Only the job's stored record shows that. */
-  async #checkCommit(attempt: JobAttempt, ending: AttemptOutcome): Promise<void> {
+  async #checkCommit(attempt: JobAttempt): Promise<void> {
     const stored = await this.#storedError(attempt)
-    // The leader fails a step that the cluster's feature level does not allow.
-    if (stored?.reason === 'commit' || (stored?.reason === 'failed' && ending.error === undefined))
+    if (stored?.reason === 'commit')
       await this.#report(
         attempt,
         new SkeinError('ERR_SKEIN_PRECONDITION', stored.message, { what: 'commit', reason: 'commit-refused' }),

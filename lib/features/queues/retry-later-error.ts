@@ -1,5 +1,6 @@
-import { isError } from '../../base/errors.js'
+import { isError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
+import { levelFor } from '../../model/capabilities.js'
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { unexpectedOptionError } from '../coordination/duty-options.js'
@@ -78,13 +79,26 @@ export function postponementOf(error: RetryLaterError, keys: KeyChanges | undefi
     outcome: 'released',
     delayMs: error.delayMs,
     ...(keys && { keys }),
-    ...((data ?? graph ?? cause) !== undefined && { step: { ...(data && { data }), ...(graph && { graph }) } }),
+    // Keys need a step too. An older leader rejects that, whereas it would silently drop the keys alone.
+    ...((keys ?? data ?? graph ?? cause) !== undefined && { step: { ...(data && { data }), ...(graph && { graph }) } }),
     ...(cause !== undefined && { error: errorText(cause) }),
     ...(stack && { stack }),
   }
   const { bytes } = weightOfChanges(end)
   if (bytes <= transactionBytesMax) return end
   throw tooLarge(label, 'bytes of jobs, data and keys', bytes, transactionBytesMax, 'split the step, or give its jobs less data')
+}
+
+/**
+ * The error for an attempt, if `error` has rejected a report because the cluster cannot store steps yet.
+ * @internal
+ */
+export function stepRefusalOf(error: unknown): SkeinError | undefined {
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'upgrade-required') return error
+  // An older peer does not know the field.
+  if (!isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || !/^ends\.\d+\.step$/.test(error.detail.option)) return undefined
+  const message = `${label} with after, data or a commit: this needs feature level ${levelFor('jobFlows')}; finish the cluster's upgrade, then retry the job`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 /** What an attempt's commit and step add to a request. @internal */

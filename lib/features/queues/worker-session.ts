@@ -8,7 +8,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
-import { isFailure, isSuccess, jobsPerCommand } from '../../model/apps/queue.js'
+import { isFailure, isStep, isSuccess, jobsPerCommand } from '../../model/apps/queue.js'
 import type { ActivityUpdate, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import type { HeldLease } from '../coordination/held-lease.js'
@@ -18,7 +18,7 @@ import { countFitting } from './batch.js'
 import type { FailureReporter } from './failure-reporter.js'
 import type { RequestWeight } from './input.js'
 import type { ChosenLease } from './lease-selector.js'
-import { weightOfChanges } from './retry-later-error.js'
+import { stepRefusalOf, weightOfChanges } from './retry-later-error.js'
 
 export type EndedAttempt = MethodParams<'queues.exchange'>['ends'][number]
 
@@ -34,7 +34,7 @@ export interface WorkerSessionDeps extends AttemptDeps {
 
 interface Report extends RequestWeight {
   readonly attempt: JobAttempt
-  readonly end: EndedAttempt
+  end: EndedAttempt
   readonly update: ActivityUpdate | undefined
 }
 
@@ -148,12 +148,11 @@ export class WorkerSession {
   async #exchange(): Promise<void> {
     if (!this.lease.isLive()) while (this.#reports.length > 0) this.#reportLate(this.#nextReports())
     const reports = this.#nextReports()
-    const ends = reports.map(({ end }) => end)
     const { free } = this
     // The leader does not know that the slots of a retired session pass to its successor.
     if (this.#isRetired) for (const each of this.#deps.sessions) if (!each.#isRetired) each.receive(true)
     const isOwed = this.#isRetired && this.#owesExchange && this.lease.isLive()
-    if (ends.length === 0 && !(this.#isWoken && free > 0) && !isOwed) {
+    if (reports.length === 0 && !(this.#isWoken && free > 0) && !isOwed) {
       this.#isExchanging = false
       if (!this.#isRetired || this.#running.size > 0) return
       this.#unlisten()
@@ -167,10 +166,10 @@ export class WorkerSession {
     const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#exchangeCount++}`]
     try {
       const { mayBlock } = this
-      const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(mayBlock && { mayBlock }) }
+      const request = { queue, lease: this.lease.id, worker: this.id, turn, take, ...(mayBlock && { mayBlock }) }
       const notes = reports.flatMap(({ update }) => update ?? [])
       const nextTurn = `${this.id}.${this.#exchangeCount}`
-      const jobs = await this.lease.call('queues.exchange', { ...request, ...(notes.length > 0 && { notes }), nextTurn })
+      const jobs = await this.#send({ ...request, ...(notes.length > 0 && { notes }), nextTurn }, reports)
       this.#owesExchange = jobs.length < take
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
@@ -186,13 +185,31 @@ export class WorkerSession {
     this.#deps.starter.atBreak(() => void this.#exchange())
   }
 
+  /** If the cluster cannot store steps yet, reports those attempts without them, so that the worker keeps its lease. */
+  async #send(request: Omit<MethodParams<'queues.exchange'>, 'ends'>, reports: readonly Report[]): Promise<readonly TakenJob[]> {
+    const send = () => this.lease.call('queues.exchange', { ...request, ends: reports.map(({ end }) => end) })
+    try {
+      return await send()
+    } catch (error) {
+      const refusal = stepRefusalOf(error)
+      if (refusal === undefined) throw error
+      for (const report of reports) {
+        const { attempt, end } = report
+        if (isStep(end)) report.end = { id: end.id, turn: end.turn, ...attempt.withoutStep(end, refusal) }
+      }
+      return await send()
+    }
+  }
+
   #nextReports(): readonly Report[] {
     return this.#reports.splice(0, countFitting(this.#reports))
   }
 
   #reportLate(reports: readonly Report[]): void {
     const [{ reportLate, failures, clock }, ends] = [this.#deps, reports.map(({ end }) => end)]
-    void reportLate(ends.filter(isSuccess))
+    // Steps are sent apart, because a cluster that cannot store them yet would reject the completions with them.
+    void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
+    void reportLate(ends.filter(isStep))
     // Other outcomes are reported only after the lease is closed, because its end decides whether the job is dead. A worker that
     // may block reports all of them, since any outcome frees a job that is reserved for it.
     const others = ends.filter((end) => (this.mayBlock ? !isSuccess(end) : isFailure(end)))

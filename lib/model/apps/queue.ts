@@ -251,9 +251,9 @@ export function isFailure({ outcome }: { readonly outcome: (typeof endOutcomes)[
   return outcome === 'failed' || outcome === 'final' || outcome === 'timeout'
 }
 
-/** True if a postponed attempt has something to store. */
-export function isStep(end: { readonly delayMs?: number; readonly keys?: unknown; readonly step?: unknown }): boolean {
-  return end.delayMs !== undefined && (end.keys !== undefined || end.step !== undefined)
+/** True if a postponed attempt has something to store. Without `step`, a postponement's keys are ignored at every feature level. */
+export function isStep(end: { readonly delayMs?: number; readonly step?: unknown }): boolean {
+  return end.delayMs !== undefined && end.step !== undefined
 }
 
 /** True if the handler has finished its job or a step of it. Such an outcome still counts after the worker's lease has ended. */

@@ -5,13 +5,12 @@
  * identifies that exchange. To save a round trip, the leader may take jobs for a worker before it asks (an "early take").
  */
 
-import { isSkeinError } from '../../../base/errors.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
-import { errorCharsMax, isStep, jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
+import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { jobFlowMethods } from '../../../protocol/contract/apps/job-flows.js'
 import type { queueMethods } from '../../../protocol/contract/apps/queues.js'
@@ -48,18 +47,6 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   const submit = (op: QueueOp, context: CallContext) => {
     if (opsOnUnstartedJobs.has(op.op)) controller()?.workers.prefetcher.withdrawFrom(keyIn(context.namespace, op.queue))
     return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
-  }
-  /** A cluster that cannot store steps yet fails those attempts, so that the worker keeps its lease and its other jobs. */
-  const report = (op: Extract<QueueOp, { ends: unknown }>, context: CallContext) => {
-    if (!op.ends.some(isStep)) return submit(op, context)
-    return submit(op, context).catch((error: unknown) => {
-      if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.reason !== 'upgrade-required') throw error
-      const failure = { outcome: 'failed', error: error.message.slice(0, errorCharsMax) } as const
-      return submit(
-        { ...op, ends: op.ends.map((end) => (isStep(end) ? { id: end.id, turn: end.turn, ...failure } : end)) },
-        context,
-      )
-    })
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
   const controller = () => (deps.leading() ? deps.queueController() : undefined)
@@ -143,14 +130,14 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       const isRepeated = store.view().outcomeOf(requestId) !== undefined
       const arrived = controller()?.workers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
       const isApplied = isOnlyTake && arrived?.early !== undefined && (await arrived.early)
-      if (!isApplied) await report({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
+      if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
       const jobs = store.view().queues.takenIn(lease, turn)
       arrived?.done(Math.max(0, take - jobs.length), nextTurn)
       return jobs.map(takenJob)
     },
     // Reports attempts that ended after their worker had lost its lease.
     'queues.endLate': async (late, context) => {
-      await report({ op: 'queue.endLate', ...late }, context)
+      await submit({ op: 'queue.endLate', ...late }, context)
       return null
     },
     // Stores progress and log lines. Returns the Raft term, by which the worker notices a new leader.

@@ -321,7 +321,7 @@ const end = v.strictObject({
   keys: v.optional(keyChangesSchema),
   /** With the outcome `released`: the handler has put the job off for this long. */
   delayMs: v.optional(v.pipe(count, v.maxValue(delayMsMax))),
-  /** With `delayMs`: the job's new data, and what it waits for. An empty step stores only `error`. */
+  /** With `delayMs`: the job's new data, and what it waits for. An empty step stores only `keys` and `error`. */
   step: v.optional(v.strictObject({ data: v.optional(v.pipe(bytes, v.maxLength(dataBytesMax))), graph })),
 })
 

@@ -10,6 +10,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { minimumLevel, releaseLevel } from '../../../../lib/base/version.js'
+import { createQueue, RetryLaterError } from '../../../../lib/features/queues/index.js'
 import { type Cluster, connect, makeFoundingToken, type ServiceSpec } from '../../../../lib/index.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { freePorts } from '../../../support/ports.js'
@@ -35,6 +36,33 @@ t.test(`release ${lastRelease} bootstraps with a token that expires`, { skip: la
   peer.announce('site', { http: '127.0.0.1:8080' })
   await eventually('the old peer reads the announcement', async () => old.endpoints.list({ service: 'site' }).length === 1)
   t.equal(old.status().cluster, peer.status().cluster)
+})
+
+t.test(`a leader of release ${lastRelease} never drops a part of a step`, { skip: lacksRelease(lastRelease) }, async (t) => {
+  const yard = new ReleaseYard(lastRelease)
+  t.teardown(() => yard.close())
+  const old = await (await yard.library(lastRelease)).createPeer({ name: 'old', listen: '127.0.0.1:0' })
+  t.teardown(() => old.stop())
+  await using client = await connect(await old.invite('manager'))
+  const [queue, failures] = [createQueue<string>(client, 'steps'), [] as string[]]
+  queue.work(
+    ({ data, attempt, commit }) => {
+      if (attempt > 1) return 'postponed'
+      if (data === 'commit') commit([], [{ key: 'paid', value: 'yes' }])
+      const more = { data: { data: 'next' }, after: { after: [queue.prepare('child')] }, cause: { cause: new Error('429') } }[
+        data
+      ]
+      throw new RetryLaterError({ delayMs: 0, ...more })
+    },
+    { concurrency: 4, onFailed: ({ message }) => void failures.push(message) },
+  )
+  const jobs = await queue.addMany(['cause', 'commit', 'data', 'after'].map((data) => ({ data, attemptsMax: 1 })))
+  const [cause, ...steps] = await Promise.allSettled(jobs.map((job) => job.result()))
+  const message = /needs feature level 11/
+  t.match(cause, { value: 'postponed' })
+  for (const step of steps) t.match(step, { reason: { code: 'ERR_SKEIN_JOB_FAILED', message } })
+  await eventually('onFailed hears of them', async () => failures.filter((each) => message.test(each)).length === 3)
+  t.match(await queue.status(), { totals: { added: 4, failed: 3, lost: 0 } })
 })
 
 t.test(`a cluster mixes release ${lastRelease} and this build`, { skip: lacksRelease(lastRelease), timeout }, async (t) => {

@@ -124,7 +124,7 @@ t.test('graphs and steps count for the memory guard, and need their feature leve
   t.same([add, late({ step: {} }), late({ keys: { checks: [], writes: [] } }), late({})].map(isRefused), [
     true,
     true,
-    true,
+    false,
     false,
   ])
 })

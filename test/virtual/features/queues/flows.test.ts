@@ -150,12 +150,15 @@ t.test('a cluster that is not upgraded yet refuses graphs, and fails steps inste
   const [peer] = await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))
   const [queue, message] = [createQueue(peer!, 'q'), /needs every manager to understand level 11/]
   await t.rejects(queue.add(1, { after: [queue.prepare(2)] }), { code: 'ERR_SKEIN_PRECONDITION', message })
-  queue.work(({ commit }) => {
+  queue.work(({ data, attempt, commit }) => {
+    if (attempt > 1) return 'postponed'
+    if (data === 'cause') throw new RetryLaterError({ delayMs: 0, cause: new Error('status 429') })
     commit([], [{ key: 'step', value: 'next' }])
     throw new RetryLaterError({ delayMs: 0 })
   })
   await t.rejects((await queue.add(1, { attemptsMax: 1 })).result(), { code: 'ERR_SKEIN_JOB_FAILED', message })
-  t.match(await queue.status(), { totals: { added: 1, lost: 0 } })
+  t.equal(await (await queue.add('cause', { attemptsMax: 1 })).result(), 'postponed')
+  t.match(await queue.status(), { totals: { added: 2, lost: 0 } })
 })
 
 t.test('results that exceed one response arrive whole and in order', async (t) => {

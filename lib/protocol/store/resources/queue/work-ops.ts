@@ -116,7 +116,7 @@ export const workOps = {
 }
 
 function needOfEnds(ends: readonly AttemptReport[]): LevelRequirement | undefined {
-  const what = 'RetryLaterError with after, data, cause or a commit'
+  const what = 'RetryLaterError with after, data or a commit'
   return ends.some(isStep) ? { what, level: levelFor('jobFlows') } : undefined
 }
 
