@@ -93,6 +93,23 @@ t.test('random commands keep the invariants, and a replica that restarts and rol
   t.ok(held > 100, 'jobs waited for their dependencies')
 })
 
+t.test('a replica that has restarted releases the dependents of a lost worker in the same order', async (t) => {
+  const [steady, restarting] = [new Replica(), new Replica()]
+  for (const replica of [steady, restarting]) {
+    const lease = replica.lease()
+    for (const queue of ['q', 'p']) {
+      const graph: JobGraph = { waits: [[[0], true]], prepared: [[queue, job('a'), null]] }
+      replica.run({ op: 'queue.add', queue: 'reports', jobs: [job(queue, 'g')], graph })
+      replica.run({ op: 'queue.exchange', queue, lease, turn: queue, ends: [], take: 1 })
+      replica.run({ op: 'queue.cancel', queue, ids: ['a'] })
+    }
+    if (replica === restarting) await replica.restart()
+    replica.run({ op: 'lease.end', wallMs: 0, lease })
+    t.equal(replica.tables.queues.index('reports').first('waiting')?.id, 'p')
+  }
+  t.ok(bytesOf(restarting.tables).equals(bytesOf(steady.tables)))
+})
+
 t.test('eviction spares the results that a job needs, also after a backup is restored', async (t) => {
   const [replica, restored] = [new Replica(), new Replica()]
   replica.run({ op: 'queue.add', queue: 'parents', jobs: [job('p')], graph: fanIn(3) })

@@ -104,6 +104,7 @@ export function shortenReservation(draft: StoreDraft, lease: string, forMs: numb
   }
 }
 
+/** Jobs of different queues can share a `seq`. Their order matters too, because each may release dependents of one group. */
 function inOrder(jobs: JobRecord[]): readonly JobRecord[] {
-  return jobs.sort((a, b) => a.seq - b.seq)
+  return jobs.sort((a, b) => a.seq - b.seq || (a.queue < b.queue ? -1 : 1))
 }
