@@ -16,6 +16,7 @@ import {
   isLoopbackRegistry,
   type LocalImage,
   parseImage,
+  readImage,
   registryErrorMessage,
 } from '../../model/data/image.js'
 import { tagName } from '../../model/data/stored-image.js'
@@ -77,7 +78,8 @@ export async function findImagePin(
   // What the task's driver declares: it runs `images`, can use the built-in registry (`store`), or runs tasks on a `remote`
   // system.
   const abilities = abilitiesOf(driver, declarationsIn(store.view().nodes()))
-  if (!abilities.images) return { spec }
+  // If the driver declares no abilities, its image need not be in a registry, or even have a registry's form of name.
+  if (!abilities.images || (abilities.isAssumed && readImage(image) === undefined)) return { spec }
   const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
   if (stored !== undefined && abilities.remote) {
     // A remote driver cannot use the built-in registry, and an unrelated Docker Hub image of the same name must not run instead.
@@ -85,7 +87,6 @@ export async function findImagePin(
     throw invalidSpecError(path, why, image)
   }
   if (stored !== undefined) return { spec: { ...spec, task: stored } }
-  // If the driver declares no abilities, its image need not be in a registry.
   if (abilities.isAssumed) return { spec }
   const { registry } = parseImage(image)
   if (isPinned(spec.task))

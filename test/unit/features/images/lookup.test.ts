@@ -49,6 +49,15 @@ t.test("a registry's refusal is reported if the engine cannot tell whether it ha
   t.equal(await warningOf({ id: digest }), undefined, 'a build in the classic store')
 })
 
+t.test('a driver that declares no abilities keeps an image name that no registry would accept', async (t) => {
+  const [{ cluster }, clock] = [clusterOfThree(), new VirtualClock()]
+  const view = () => cluster.tables
+  const engines = new NodeEngines(view, clock, async () => null)
+  const deps = { store: { view } as never, engines, clock, logger: silentLogger, openSecret: () => new Uint8Array() }
+  const spec = { name: 'vm', task: { driver: 'qemu', image: 'Ubuntu-24.04.qcow2' } }
+  t.same(await findImagePin(deps, spec, { namespace: 'default', deadlineMs: 60_000 }), { spec })
+})
+
 t.test('a driver without a store gets a stored image under its digest', async (t) => {
   const spec = { ...plainTask, image, localImage: { name: image, ids: {}, stored: digest } }
   const name = `${image}@${digest}`
