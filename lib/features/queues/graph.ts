@@ -1,6 +1,6 @@
 /** Turns the option `after`, and the prepared jobs that it leads to, into the graph that one write carries. Pure. */
 import { sumBy } from '../../base/values/sum.js'
-import { type GraphJob, type JobGraph, type JobLink, type JobWait, linksMax, waitsOf } from '../../model/apps/job-flow.js'
+import { type GraphJob, graphLinksMax, type JobGraph, type JobLink, type JobWait, waitsOf } from '../../model/apps/job-flow.js'
 import type { NewJob } from '../../model/apps/queue.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import { invalidOptionError, unexpectedOptionError } from '../coordination/duty-options.js'
@@ -35,7 +35,7 @@ export function waitOf(label: string, { after, ignoreFailures }: WaitOptions): W
     throw invalidOptionError(label, 'ignoreFailures', 'applies to the jobs in after; set it on the job that waits for them')
   if (after === undefined) return undefined
   if (!Array.isArray(after as unknown)) throw unexpectedOptionError(label, 'after', 'expected an array of jobs or ids', after)
-  if (after.length > linksMax) throw tooManyLinks(label, after.length)
+  if (after.length > graphLinksMax) throw tooManyLinks(label, after.length)
   if (after.length === 0) return undefined
   return { after: Array.from(after, (each, at) => linkOf(label, `after.${at}`, each)), ignoresFailures: ignoreFailures === true }
 }
@@ -79,7 +79,7 @@ export function graphOf(
   const stack: { readonly plan: Plan; readonly isLeaving: boolean }[] = []
   const visit = (wait: Wait | undefined): void => {
     links += wait?.after.length ?? 0
-    if (links > linksMax) throw tooManyLinks(label, links)
+    if (links > graphLinksMax) throw tooManyLinks(label, links)
     for (const plan of wait?.after.toReversed() ?? []) if ('job' in plan) stack.push({ plan, isLeaving: false })
   }
   for (const wait of waits.toReversed()) visit(wait)
@@ -97,7 +97,7 @@ export function graphOf(
 }
 
 function tooManyLinks(label: string, size: number) {
-  return tooLarge(label, 'dependencies', size, linksMax, 'split the graph, or let a job add the rest as its children')
+  return tooLarge(label, 'dependencies', size, graphLinksMax, 'split the graph, or let a job add the rest as its children')
 }
 
 /** Each dependency counts as an item, so that a large graph has a request to itself. */

@@ -4,10 +4,12 @@ import { sumBy } from '../../base/values/sum.js'
 import { isName, isNewJob, type JobDependency, type JobFlow, type JobRecord, type NewJob } from './queue.js'
 
 /**
- * The most dependencies of one job, dependents of one job, and dependencies in one write. One command handles that many, and more
- * would stall every manager for a large part of an election timeout.
+ * The most dependencies of one job, and dependents of one job. One command handles that many, and more would stall every manager
+ * for a large part of an election timeout.
  */
 export const linksMax = 20_000
+/** The most dependencies in one write. Each takes up to 17 values, and a connection accepts 210,000 values in one request. */
+export const graphLinksMax = 10_000
 /** The heap of one dependency in the record and the index, besides its key. */
 export const linkBytes = 400
 
@@ -26,11 +28,11 @@ export interface JobGraph {
 
 export function isJobGraph(value: unknown): value is JobGraph {
   const { waits, prepared } = (value ?? {}) as Record<keyof JobGraph, unknown>
-  if (!Array.isArray(waits) || !Array.isArray(prepared) || prepared.length > linksMax) return false
+  if (!Array.isArray(waits) || !Array.isArray(prepared) || Math.max(waits.length, prepared.length) > graphLinksMax) return false
   const isGraphJob = (each: unknown, at: number): boolean =>
     isTuple(each, 3) && isName(each[0]) && isNewJob(each[1]) && isWait(each[2], at)
   if (!waits.every((wait) => isWait(wait, prepared.length)) || !prepared.every(isGraphJob)) return false
-  return sumBy(waitsOf({ waits, prepared }), ([after]) => after.length) <= linksMax
+  return sumBy(waitsOf({ waits, prepared }), ([after]) => after.length) <= graphLinksMax
 }
 
 function isWait(value: unknown, positions: number): boolean {

@@ -58,6 +58,8 @@ interface Common<Params> {
   readonly isQueued?: true
   /** A stream of volume data, which gets a larger flow control window. */
   readonly isBulk?: true
+  /** A field, at any depth, whose schema limits its size and is cheap to check. Its contents do not count towards `entriesMax`. */
+  readonly uncounted?: string
   /** A parameter whose value must never appear in an error. */
   readonly hidden?: keyof Params & string
 }

@@ -18,8 +18,8 @@ export const entriesMax = 20_000
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming call, path and what was expected; ERR_SKEIN_TOO_LARGE
  */
 export function readParams<M extends AnyMethod>(method: M, params: unknown, call: string = method): MethodParams<M> {
-  const { params: schema, hidden } = traitsOf(method)
-  rejectTooMany(call, params)
+  const { params: schema, hidden, uncounted } = traitsOf(method)
+  rejectTooMany(call, params, uncounted)
   const known = 'entries' in schema ? (schema.entries as object) : {}
   // A sender ends a field's name with `?` if older releases may ignore it. Strip that mark from known fields, and drop unknown
   // marked ones.
@@ -35,21 +35,22 @@ export function readParams<M extends AnyMethod>(method: M, params: unknown, call
 }
 
 /** Runs before validation, so that rejecting a huge request is cheap. */
-function rejectTooMany(call: string, params: unknown): void {
-  const size = countEntries(params, 0)
+function rejectTooMany(call: string, params: unknown, uncounted: string | undefined): void {
+  const size = countEntries(params, 0, uncounted)
   if (size <= entriesMax) return
   const message = `${call}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'entries', size, limit: entriesMax })
 }
 
 /** Stops counting soon after the limit. Later validation rejects values that are nested too deeply. */
-function countEntries(value: unknown, depth: number): number {
+function countEntries(value: unknown, depth: number, uncounted: string | undefined): number {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array || depth > 32) return 0
   const items: readonly unknown[] = Array.isArray(value) ? value : Object.values(value)
+  const skipped = uncounted === undefined ? undefined : (value as Record<string, unknown>)[uncounted]
   let count = items.length
   for (const item of items) {
     if (count > entriesMax) break
-    if (typeof item === 'object') count += countEntries(item, depth + 1)
+    if (typeof item === 'object' && item !== skipped) count += countEntries(item, depth + 1, uncounted)
   }
   return count
 }

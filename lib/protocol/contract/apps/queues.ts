@@ -378,6 +378,7 @@ export const queueMethods = {
     ...appMethodTraits,
     isBrief: true,
     isQueued: true,
+    uncounted: 'graph',
   }),
   /** Always writes, so that a delayed duplicate cannot take jobs of which the worker never learns. */
   'queues.exchange': defineMethod({
@@ -403,6 +404,7 @@ export const queueMethods = {
     ...appMethodTraits,
     lane: 'claims',
     isBrief: true,
+    uncounted: 'graph',
   }),
   /** Reports the ends of attempts after the worker's lease was lost. */
   'queues.endLate': defineMethod({
@@ -411,6 +413,7 @@ export const queueMethods = {
     ...appMethodTraits,
     lane: 'claims',
     isBrief: true,
+    uncounted: 'graph',
   }),
   /** Reports progress and log lines of running attempts. It changes only the leader's memory, and answers with the leader's term. */
   'queues.note': defineMethod({

@@ -4,7 +4,8 @@ import { pause } from '../../../../lib/base/pause.js'
 import { minimumLevel } from '../../../../lib/base/version.js'
 import { createQueue, FinalError, RetryLaterError } from '../../../../lib/features/queues/index.js'
 import type { Peer } from '../../../../lib/index.js'
-import { clock, eventually, freePorts, newToken, pass, startPeer } from '../../support.js'
+import { graphLinksMax } from '../../../../lib/model/apps/job-flow.js'
+import { clock, connect, eventually, freePorts, newToken, pass, startPeer } from '../../support.js'
 
 const problemsOf = async (peer: Peer, what: string) =>
   (await peer.problems()).items.filter(({ id }) => id.startsWith(`queue/${what}/`))
@@ -57,7 +58,7 @@ t.test('a bad graph is refused whole', async (t) => {
     [() => queue.add(1, { id: 'self', after: ['self'] }), 'PRECONDITION', /job self of queue q would wait for itself/],
     [() => queue.add(1, { id: 'a', after: [queue.prepare(1, { after: ['a'] })] }), 'PRECONDITION', /cycle/],
     [() => queue.add(1, { id: 'first', replace: true, after: ['second'] }), 'PRECONDITION', /cycle/],
-    [() => queue.add(1, { after: Array(20_001).fill('first') }), 'TOO_LARGE', /20001 dependencies, at most 20000/],
+    [() => queue.add(1, { after: Array(10_001).fill('first') }), 'TOO_LARGE', /10001 dependencies, at most 10000/],
     [() => queue.add(1, { after: many(2, 'x'.repeat(1e6)) }), 'TOO_LARGE', /split the graph/],
     [() => queue.addMany(Array(1_001).fill({ data: 1, after: ['first'] })), 'TOO_LARGE', /1001 jobs/],
     [() => queue.add(1, { after: many(1, 1, small) }), 'INVALID_OPTION', /another namespace/],
@@ -168,6 +169,22 @@ t.test('results that exceed one response arrive whole and in order', async (t) =
   )
   const all = await queue.add(9, { after: [7, 6, 5, 4, 3, 2, 1].map((n) => queue.prepare(n, { priority: -n })) })
   t.equal(await all.result(), '7654321')
+})
+
+t.test('a call and a step can each add a graph of the largest size', async (t) => {
+  const peer = await startPeer(t, {})
+  await using client = await connect(await peer.invite('worker'))
+  const [parents, children] = [createQueue(client, 'parents'), createQueue(client, 'children')]
+  const after = () => Array.from({ length: graphLinksMax }, () => children.prepare(1))
+  // A chain takes the most values in a request.
+  let chain = children.prepare(1)
+  for (let length = 1; length < graphLinksMax; length++) chain = children.prepare(1, { after: [chain] })
+  const items = Array.from({ length: 1_000 }, (_, at) => ({ data: null, delayMs: 3_600_000, after: at === 0 ? [chain] : [] }))
+  await parents.addMany(items, { writes: items.map((_, at) => ({ key: `${at}`, value: 'v', ttlMs: 60_000 })) })
+  parents.work(() => Promise.reject(new RetryLaterError({ after: after() })))
+  const { id } = await parents.add(null)
+  await eventually('the step is stored', async () => (await parents.get(id))?.dependencies)
+  t.match([await parents.status(), await children.status()], [{ totals: { lost: 0 } }, { totals: { added: 2 * graphLinksMax } }])
 })
 
 t.test('groups take turns', async (t) => {
