@@ -4,6 +4,7 @@ import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { SecretFeed } from '../../../../lib/control/dispatcher/secret-feed.js'
 import type { ProblemContext } from '../../../../lib/control/manager/problem-context.js'
+import { newKey } from '../../../../lib/features/routes/acme-order.js'
 import { certificateRestarts, findMountProblems, predates } from '../../../../lib/features/routes/mounted-certificates.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
@@ -15,7 +16,8 @@ import { selfSigned } from '../../../support/self-signed.js'
 import { found, newestLevel, openHarness } from '../../protocol/store/harness.js'
 
 const [host, id] = ['mail.test', 'secret000001']
-const issue: Op = { op: 'secret.create', id, name: acmeSecretName(host), labels: {}, sealed: Buffer.from('first') }
+const [first, second] = [selfSigned(`DNS:${host}`), selfSigned(`DNS:${host}`)]
+const issue: Op = { op: 'secret.create', id, name: acmeSecretName(host), labels: {}, sealed: Buffer.from(first) }
 const renew = (pem: string): Op => ({ op: 'secret.renew', id, labels: {}, sealed: Buffer.from(pem) })
 const task = { command: ['serve'], certificates: [host] }
 
@@ -44,7 +46,9 @@ t.test('a worker waits for the certificate, gets each renewal, and gets none wit
   }
   t.strictSame([next(), next()], [[true], [false]])
   await submit(issue)
-  t.strictSame([next(), next()], [[true, 'first'], [false]])
+  t.strictSame([next(), next()], [[true, first], [false]])
+  await submit(renew(newKey()))
+  t.strictSame(next(), [true, 'refused'], 'a key without a certificate belongs to no host')
   const [own, wider] = [selfSigned(`DNS:${host}`), selfSigned(`DNS:${host},DNS:www.mail.test`)]
   await submit(renew(own))
   t.strictSame(next(), [true, own])
@@ -91,7 +95,7 @@ t.test('a renewal restarts a service once, but no job and no service in a rollou
     return Object.keys(specs).map((name) => store.view().service(idOf(name))?.specVersion)
   }
   t.strictSame(await versionsAfter(1_000), [1, 1, 2])
-  await submit(renew('second'))
+  await submit(renew(second))
   // As a new leader, the controller has only the store to go by.
   const loop = certificateRestarts({ store, clock, logger: silentLogger }, open)
   loop.start()

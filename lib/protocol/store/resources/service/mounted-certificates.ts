@@ -40,7 +40,8 @@ export function openForTask(view: StoreView, id: string, open: (id: string) => U
   if (mounted === undefined) return open(id)
   const secret = renewedSecretOf(view, id)
   const pem = secret && open(secret.id)
-  return foreignNameIn(view, mounted, pem) === undefined ? pem : undefined
+  // A secret's name has only a short digest of its subject, so a made-up host could match that of the ACME account's key.
+  return namesIn(pem).length > 0 && foreignNameIn(view, mounted, pem) === undefined ? pem : undefined
 }
 
 function namesIn(pem: Uint8Array | string | undefined): readonly string[] {
