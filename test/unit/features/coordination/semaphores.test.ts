@@ -1,9 +1,11 @@
 /** Tests locks with several slots, in virtual time. See locks.test.ts for `SimCluster`. */
 import t from 'tap'
 import { pause } from '../../../../lib/base/pause.js'
+import { leaseId } from '../../../../lib/model/apps/lease.js'
 import { levelFor } from '../../../../lib/model/capabilities.js'
 import type { Lock } from '../../../../lib/protocol/contract/apps/leases.js'
 import { leaseOps } from '../../../../lib/protocol/store/resources/lease/ops.js'
+import { found, newestLevel, openHarness } from '../../protocol/store/harness.js'
 import { SimCluster } from './sim-cluster.js'
 
 t.test('waiters get the slots of a killed process in order, with higher fencing tokens', async (t) => {
@@ -60,6 +62,22 @@ t.test('only a claim with slots needs the new feature level', async (t) => {
   const claim = { wallMs: 0, ticket: 't', lease: 'l', name: 'x', kind: 'lock', ifFree: false } as const
   t.equal(leaseOps['claim.ask'].needs?.(claim), undefined)
   t.equal(leaseOps['claim.ask'].needs?.({ ...claim, slots: 2 })?.level, levelFor('lockSlots'))
+})
+
+t.test('the end of a lease reads a queue equally often, however many of its claims wait there', async (t) => {
+  const readsAtEnd = async (claims: number) => {
+    const { store, submit } = await openHarness()
+    await submit(found, newestLevel)
+    const version = await submit({ op: 'lease.open', wallMs: 0, nonce: 'n', node: 'a', epoch: 1, address: '', ttlMs: 1_000 })
+    const lease = leaseId('n', version)
+    for (let at = 0; at < claims; at++)
+      await submit({ op: 'claim.ask', wallMs: 0, ticket: `t${at}`, lease, name: 'x', kind: 'lock', ifFree: false, slots: 2 })
+    const { leases } = store.view()
+    const reads = t.capture(leases, 'queue', leases.queue)
+    await submit({ op: 'lease.end', wallMs: 0, lease })
+    return reads().length
+  }
+  t.equal(await readsAtEnd(20), await readsAtEnd(3))
 })
 
 t.test('under lost messages, elections and kills, no slot has two holders and its tokens rise', async (t) => {

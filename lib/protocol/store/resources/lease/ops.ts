@@ -200,7 +200,8 @@ function endLease(draft: StoreDraft, ended: LeaseRecord, wallMs: number, expiry?
     draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
     recordRelease(draft, claim, stopping?.includes(claim.ticket) ? 'interrupted' : 'lost', wallMs)
   }
-  for (const claim of claims) grantNext(draft, nameKey(claim), wallMs)
+  // Once for each name, because a grant visits all holders of a semaphore.
+  for (const name of new Set(claims.map(nameKey))) grantNext(draft, name, wallMs)
 }
 
 /**
