@@ -1,5 +1,5 @@
 /** The leader's part in certificates that tasks get as files: it checks specs, restarts after a renewal, and reports problems. */
-import { dayMs } from '../../base/clock.js'
+import { dayMs, hourMs } from '../../base/clock.js'
 import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import type { Secret } from '../../model/data/secret.js'
@@ -9,6 +9,7 @@ import { isTerminal, type Task } from '../../model/tasks/task.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { mountedCertificateOf } from '../../model/traffic/mounted-certificate.js'
 import { invalidSpecError } from '../../model/validate.js'
+import { isMigration } from '../../protocol/store/resources/service/migrations.js'
 import {
   foreignNameIn,
   openForTask,
@@ -22,6 +23,8 @@ type Open = (id: string) => Uint8Array | undefined
 const settleMs = 500
 /** The wait before another look at a service that cannot be restarted yet. */
 const waitMs = 60_000
+/** How long one service's restart holds up the next. A rollout may be paused, or wait for a member, without a deadline. */
+const turnMs = hourMs
 /** In a stack, the route may be deployed a little after the service that mounts its certificate. */
 const routeGraceMs = 30_000
 /** A restart takes far less, and the old certificate is valid for longer. */
@@ -57,6 +60,9 @@ export function predates(
 /**
  * Restarts each service whose tasks have a certificate that was renewed since, because few servers read their files again. It
  * compares stored times, so a new leader continues. A restart would push an unfinished rollout on, so it waits for that.
+ *
+ * Nobody watches these restarts. A namespace's services therefore take turns, because they may be members of a group that is not
+ * declared. No pre-deploy command runs: after a rollback, it would be an old migration on newer data.
  */
 export function certificateRestarts(deps: ControllerDeps, open: Open): ControllerLoop {
   /** A restart that fails is rolled back, and leaves old tasks. Each renewal gets one attempt a day. */
@@ -65,16 +71,21 @@ export function certificateRestarts(deps: ControllerDeps, open: Open): Controlle
     name: 'mounted-certificates',
     // Each renewal changes the service that has the route.
     wakeOn: (change) => {
-      const spec = change.kind === 'service' && change.type === 'set' ? change.object.spec : undefined
-      return spec?.task.certificates !== undefined || spec?.routes?.some(({ tls }) => tls === 'acme') === true
+      if (change.kind !== 'service' || change.type !== 'set') return false
+      const { spec, rollout } = change.object
+      const endsTurn = rollout?.restartOf !== undefined && hasEnded(rollout)
+      return endsTurn || spec.task.certificates !== undefined || spec.routes?.some(({ tls }) => tls === 'acme') === true
     },
     gatherMs: settleMs,
     async round({ view, submit }) {
       const nowMs = deps.clock.now()
       attempts = new Map(attempts.entries().filter(([, atMs]) => nowMs - atMs < dayMs))
       const due = [...view.services()].filter((service) => outdatedIn(view, service) !== undefined)
+      const restarting = [...view.services()].filter((service) => hasTurn(view, service, deps.clock.wallMs()))
+      const busy = new Set(restarting.map(namespaceOf))
       for (const service of due) {
-        const { id, version, rollout } = service
+        const { id, version, specVersion, rollout } = service
+        if (busy.has(namespaceOf(service))) continue
         const secret = outdatedIn(view, service)
         const key = `${id} ${secret?.id} ${secret?.renewedAtMs}`
         if (secret === undefined || attempts.has(key) || (rollout !== undefined && !hasEnded(rollout))) continue
@@ -83,7 +94,9 @@ export function certificateRestarts(deps: ControllerDeps, open: Open): Controlle
         await submit([
           { op: 'service.expect', id, ifVersion: version },
           { op: 'service.restart', id, tasks: 'all' },
+          ...(service.spec.preDeploy ? [{ op: 'service.preDeployed', id, specVersion: specVersion + 1 } as const] : []),
         ])
+        busy.add(namespaceOf(service))
         attempts.set(key, nowMs)
         deps.logger.info({ service: service.spec.name }, 'restarting a service for its renewed certificate')
       }
@@ -135,11 +148,19 @@ function refsOf(view: StoreView, { id, specVersion }: Service): readonly string[
   return view.spec(id, specVersion)?.task.secrets.map((ref) => ref.id) ?? []
 }
 
-/** A certificate that is newer than one of the service's tasks. A job is left to finish, and its next run gets the new one. */
+/** Whether a service with a certificate is in a rollout that the next restart must wait for. */
+function hasTurn(view: StoreView, service: Service, wallMs: number): boolean {
+  const { rollout, stopped } = service
+  if (rollout === undefined || hasEnded(rollout) || stopped !== undefined || wallMs - rollout.startedAtMs >= turnMs) return false
+  return refsOf(view, service).some((ref) => renewedSecretOf(view, ref) !== undefined)
+}
+
+/** A certificate that is newer than one of the service's tasks. A job or a migration is left to finish. */
 function outdatedIn(view: StoreView, service: Service): Secret | undefined {
   if (service.stopped !== undefined || service.spec.mode?.job !== undefined) return undefined
-  return refsOf(view, service)
+  const newer = refsOf(view, service)
     .flatMap((ref) => renewedSecretOf(view, ref) ?? [])
     .sort((a, b) => (b.renewedAtMs ?? b.createdAtMs) - (a.renewedAtMs ?? a.createdAtMs))
     .find((secret) => [...view.tasksOfService(service.id)].some((task) => predates(task, secret)))
+  return newer === undefined || isMigration(view, service) ? undefined : newer
 }

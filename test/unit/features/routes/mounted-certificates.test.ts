@@ -1,13 +1,15 @@
 /** Tests which certificate a worker gets for its tasks, and when the leader restarts a service for a renewed one. */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { hourMs } from '../../../../lib/base/clock.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { SecretFeed } from '../../../../lib/control/dispatcher/secret-feed.js'
 import type { ProblemContext } from '../../../../lib/control/manager/problem-context.js'
+import { preDeployGate } from '../../../../lib/control/orchestrator/jobs/pre-deploy.js'
 import { newKey } from '../../../../lib/features/routes/acme-order.js'
 import { certificateRestarts, findMountProblems, predates } from '../../../../lib/features/routes/mounted-certificates.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
-import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
+import type { Service, ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { acmeSecretName } from '../../../../lib/model/traffic/http-route.js'
 import { certificateRefId } from '../../../../lib/model/traffic/mounted-certificate.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
@@ -100,7 +102,9 @@ t.test('a renewal restarts a service once, but no job and no service in a rollou
   const loop = certificateRestarts({ store, clock, logger: silentLogger }, open)
   loop.start()
   t.teardown(() => loop.stop())
-  t.strictSame(await versionsAfter(300_000), [2, 1, 2])
+  t.strictSame(await versionsAfter(300_000), [1, 1, 2], 'the rollout of a service with a certificate comes first')
+  clock.advance(hourMs)
+  t.strictSame(await versionsAfter(300_000), [2, 1, 2], 'unless it is stuck')
 
   const titles = (certificates: object[]) =>
     Array.from(findMountProblems({ view: store.view(), certificates } as unknown as ProblemContext), ({ title }) => title).sort()
@@ -111,4 +115,50 @@ t.test('a renewal restarts a service once, but no job and no service in a rollou
       .map((name) => `${name} cannot get the certificate for ${host}`),
   )
   t.strictSame(titles([{ host, source: 'acme' }]), ['busy still uses an old certificate', 'mail still uses an old certificate'])
+
+  // Follow the remedy. The test takes the orchestrator's part in the restart.
+  await submit({ op: 'service.restart', id: idOf('busy'), tasks: 'all' })
+  const updates = [...store.view().tasksOfService(idOf('busy'))].map(
+    ({ handle }) => ({ task: handle, state: 'shutdown', message: '' }) as const,
+  )
+  await submit(
+    { op: 'tasks.observe', updates },
+    { op: 'tasks.create', service: idOf('busy'), specVersion: 3, slotFrom: 1, slotTo: 1, desired: 'running' },
+  )
+  t.strictSame(titles([{ host, source: 'acme' }]), ['mail still uses an old certificate'])
+})
+
+t.test('services restart in turn, without their pre-deploy commands, and a migration is left alone', async (t) => {
+  const { store, clock, submit, open } = await start()
+  await submit(issue)
+  const preDeploy = { command: ['migrate'] }
+  const specs: Record<string, Partial<ServiceSpec>> = {
+    init: { restart: { when: 'none' } },
+    one1: { preDeploy, dependsOn: [{ service: 'init', condition: 'service_completed_successfully' }] },
+    two2: { preDeploy },
+  }
+  const serviceOf = (name: string) => store.view().service(`${name}00000000`) as Service
+  for (const [name, spec] of Object.entries(specs))
+    await submit(
+      { op: 'service.create', id: `${name}00000000`, spec: { name, task, ...spec } },
+      { op: 'tasks.create', service: `${name}00000000`, specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' },
+    )
+  await submit(renew(second))
+  const loop = certificateRestarts({ store, clock, logger: silentLogger }, open)
+  loop.start()
+  t.teardown(() => loop.stop())
+  const versionsSoon = async () => {
+    for (let step = 0; step < 5; step++) {
+      clock.advance(1_000)
+      await setImmediate()
+    }
+    return Object.keys(specs).map((name) => serviceOf(name).specVersion)
+  }
+  t.strictSame(await versionsSoon(), [1, 2, 1])
+  for (const name of ['one1', 'two2']) {
+    t.strictSame(preDeployGate(store.view(), serviceOf(name)), { state: 'open' })
+    const step = { specVersion: 2, phase: 'completed', done: 1, total: 1, failed: [], reason: '' } as const
+    await submit({ op: 'rollout.step', id: serviceOf(name).id, step })
+    t.strictSame(await versionsSoon(), [1, 2, 2])
+  }
 })

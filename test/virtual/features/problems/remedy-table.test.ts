@@ -24,6 +24,7 @@ const topicsWithoutRow = {
 const remediesWithoutRow: Readonly<Record<string, RegExp>> = {
   'needs an engine': /skein compose start|network set-mtu|give the data up|give the data back|give it up with skein node rm/,
   'is followed in host-shutdown.test.ts': /^run skein node promote/,
+  'is shown only a day after a renewal, and is followed in mounted-certificates.test.ts': /^finish or abort its rollout/,
   "is listed as a part of the service's problem with its tasks": /says why no task runs/,
 }
 
