@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream'
 import type { SecureContext, SecureContextOptions } from 'node:tls'
 import { whenAborted } from '../async/abort.js'
 import { codeOf, messageOf } from '../errors.js'
+import { systemClock } from '../system.js'
 import { releaseVersion } from '../version.js'
 import { proxyFor } from './proxy-settings.js'
 
@@ -61,13 +62,17 @@ export async function sendOutgoing(
   let unlisten: (() => void) | undefined
   const end = (error?: unknown): void => {
     unlisten?.()
+    cancelWait()
     reject(error)
     if (error !== undefined) response?.destroy(error as Error)
     sent.destroy()
     socket?.destroy()
   }
+  const stalled = (): void => end(Object.assign(new Error('the connection has stalled'), { code: 'ETIMEDOUT' }))
+  // Node's timeout does not cover the TLS handshake inside a proxy's tunnel.
+  const cancelWait = systemClock.after(stallMs, stalled)
+  sent.on('socket', cancelWait).on('timeout', stalled)
   unlisten = whenAborted(signal, () => end(signal?.reason))
-  sent.on('timeout', () => end(Object.assign(new Error('the connection has stalled'), { code: 'ETIMEDOUT' })))
   // A server may refuse an upload and close the connection. Its response says more than the failed write.
   sent.on('error', (error) => response?.complete || end(withMessage(error)))
   sent.on('response', (received) => {

@@ -43,6 +43,12 @@ await t.test('requests name skein, and go through the proxy unless they are for 
   await once(socket.resume(), 'end')
   socket.destroy()
 
+  const stalled = t.rejects(sendOutgoing(new URL('https://bucket.test/a'), { ...get, stallMs: 1_000 }), { code: 'ETIMEDOUT' })
+  const [, silent] = await once(server, 'connect')
+  silent.on('error', () => undefined).write('HTTP/1.1 200 OK\r\n\r\n')
+  await Promise.all([stalled, once(silent.resume(), 'end')])
+  silent.destroy()
+
   server.on('connect', (_request, refused: Socket) => refused.on('error', () => undefined).end('HTTP/1.1 407 Who\r\n\r\n'))
   const { code, message } = await sendOutgoing(new URL('https://bucket.test/a'), get).catch((error) => error)
   t.same([code, /407/.test(message), /secret/.test(message)], ['ERR_PROXY_TUNNEL', true, false])
