@@ -266,7 +266,7 @@ t.test('a removal is refused while the server holds volume data, and promotes a 
   // Columns: how the removal differs from `base`, and why it is refused. /^$/ means that it is allowed.
   const cases: readonly (readonly [Partial<ServerRemoval>, RegExp])[] = [
     [{}, /^$/],
-    [{ volumes, force: true, purge: true }, /move it first: skein volume move db --to h2 --namespace shop$/],
+    [{ volumes, force: true, purge: true }, /move it first: skein volume move db --to NODE --namespace shop$/],
     [{ volumes: [{ name: 'site', node: 'id-h1', isUnchanged: true, copies: [] }] }, /^$/],
     [{ volumes, staying: [] }, /--force, which keeps the data .*skein volume rm db/],
     [{ volumes, staying: [], force: true }, /^$/],

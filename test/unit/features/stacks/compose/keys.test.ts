@@ -23,7 +23,7 @@ const classes = new Map(
 const namedSections =
   /^(?:services|networks|volumes|secrets|configs|services\.(?:depends_on|networks|ulimits|x-skein-backup\.volumes))$/
 const listSections =
-  /^(?:include|services\.(?:env_file|label_file|devices|gpus|ports|secrets|configs|volumes|x-skein-routes)|.*\.preferences|.*\.reservations\.(?:devices|generic_resources)|.*\.ipam\.config)$/
+  /^(?:include|services\.(?:env_file|label_file|devices|gpus|ports|secrets|configs|volumes|x-skein-routes|x-skein-certificates)|.*\.preferences|.*\.reservations\.(?:devices|generic_resources)|.*\.ipam\.config)$/
 
 /** A stack file in which the key has a value. */
 function fileWith([key = '', ...rest]: readonly string[], parent = ''): object {

@@ -57,7 +57,7 @@ function setUp(patienceMs?: number) {
     ...{ engine, pauses, state, requests, guarded, add },
     exec: (o = {}) => execIn(target, ['true'], { signal, ...o }),
     enter: (id: string) => Object.assign(execs.get(id) ?? {}, { Pid: 7 }),
-    end: (id: string) => Object.assign(execs.get(id) ?? t.bailout(id), { Running: false, ExitCode: 0 }).socket.end(),
+    end: (id: string) => Object.assign(execs.get(id)!, { Running: false, ExitCode: 0 }).socket.end(),
     hold(request: string) {
       const { promise, resolve } = Promise.withResolvers<void>()
       held.set(request, promise)
