@@ -93,7 +93,7 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
     ({ info }, at, all) => all.findIndex((each) => each.info.machine === info.machine) === at,
   )
   await claimServers(inspected)
-  const hasQuorum: HasQuorum = async (managers) => (await findCluster(managers, o)).cluster?.nodes !== undefined
+  const hasQuorum: HasQuorum = async (manager) => (await findCluster([manager], o)).hasLeader === true
   const founding = o.restore && (await openBootstrapBackup(o.restore, inspected, hasQuorum, o.signal))
   const distinct = founding?.servers ?? inspected
   // A server that responds under a new target replaces its old one.
@@ -193,12 +193,12 @@ async function addTo(
 
 /**
  * Finds the cluster that the servers will join. `cluster` is undefined if they must bootstrap one. `outage` is set if its
- * managers are running but have no leader.
+ * managers are running but have no leader. `hasLeader` is true if a leader has answered any request.
  */
 async function findCluster(
   servers: readonly InspectedServer[],
   o: AddOptions,
-): Promise<{ cluster?: ServerPlanInput['cluster']; outage?: Error }> {
+): Promise<{ cluster?: ServerPlanInput['cluster']; outage?: Error; hasLeader?: boolean }> {
   // A server whose address has changed is known by its node's id.
   const isOfContext = ({ target, identity }: InspectedServer['info']): boolean =>
     o.context === undefined ||
@@ -228,14 +228,17 @@ async function findCluster(
   const tooOld = stale ? undefined : whyTooOld(level, items)
   if (tooOld !== undefined) throw tooOldError(`cluster ${id}`, tooOld)
   // Requesting a join string tests both that the key may add nodes and that the cluster has a leader.
+  let hasLeader = !stale
   try {
     await client.invite('worker', { deadlineMs: 10_000 })
+    hasLeader = true
   } catch (error) {
     o.signal?.throwIfAborted()
     if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throwIfAny([error])
-    if (managers.every(({ info }) => info.unit?.isActive)) return { cluster: { id, nodes: undefined }, outage: error as Error }
+    if (managers.every(({ info }) => info.unit?.isActive))
+      return { cluster: { id, nodes: undefined }, outage: error as Error, hasLeader }
   }
-  return { cluster: { id, nodes: stale ? undefined : items, isRouted: await hasRoutedNetwork(client) } }
+  return { cluster: { id, nodes: stale ? undefined : items, isRouted: await hasRoutedNetwork(client) }, hasLeader }
 }
 
 /** The short-lived key with which commands on a manager reach its peer. */

@@ -12,8 +12,14 @@ import { unreachableAddresses } from './firewall.js'
 import type { InspectedServer } from './inspect.js'
 import { serverError } from './ssh.js'
 
-/** Asks running managers of one cluster. */
-export type HasQuorum = (managers: readonly InspectedServer[]) => Promise<boolean>
+/** Asks one running manager. */
+export type HasQuorum = (manager: InspectedServer) => Promise<boolean>
+
+/** A manager that is cut off from the others knows of no quorum, so each is asked. */
+async function anySeesQuorum(running: readonly InspectedServer[], hasQuorum: HasQuorum): Promise<boolean> {
+  for (const manager of running) if (await hasQuorum(manager)) return true
+  return false
+}
 
 export interface Member extends InspectedServer {
   readonly cluster: string
@@ -62,7 +68,7 @@ export async function findResumed(
   const managers = members.filter(({ cluster, info }) => cluster === founder.cluster && info.identity?.role === 'manager')
   const running = managers.filter(({ info }) => info.unit?.isActive)
   if (managers.length * 2 > founder.managers.length || !(await hasBackups(founder.cluster))) return founder
-  return running.length > 0 && (await hasQuorum(running)) ? founder : undefined
+  return (await anySeesQuorum(running, hasQuorum)) ? founder : undefined
 }
 
 /**
@@ -89,12 +95,9 @@ export async function checkTakeover(
   if (requested.isRehearsal)
     refuse(first, ', which wrote this backup. A test restore never takes over its servers, so use others')
   const running = members.filter(({ info }) => info.identity?.role === 'manager' && info.unit?.isActive)
-  if (running.length > 0) {
-    if (await hasQuorum(running))
-      refuse(first, ', which still has a quorum. Restore its volumes with skein volume restore, or rebuild onto other servers')
-    return
-  }
-  // Only a manager knows whether there is a quorum.
+  if (await anySeesQuorum(running, hasQuorum))
+    refuse(first, ', which still has a quorum. Restore its volumes with skein volume restore, or rebuild onto other servers')
+  // The managers that were not named may have a quorum among themselves.
   const named = servers.flatMap(({ info }) => [...info.interfaces, parseHostPort(info.identity?.address ?? '')?.host])
   for (const member of members) {
     const others = member.managers.flatMap((each) => parseHostPort(each) ?? []).filter(({ host }) => !named.includes(host))

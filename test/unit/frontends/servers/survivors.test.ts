@@ -26,6 +26,7 @@ t.test(
       [[member(1, 'manager', { isActive: false, output: managers.slice(1).join('\n') })], true, false, undefined],
       [[member(1, 'manager')], true, false, /still has a quorum/],
       [[member(4, 'worker', { output: '10.0.0.1:7470' })], false, false, /manager at 10.0.0.2:7470 still responds/],
+      [[member(1, 'manager', { output: '' })], false, false, /manager at 10.0.0.2:7470 still responds/],
       [[member(4, 'worker')], false, true, /A test restore never takes over/],
       [[member(4, 'worker'), member(5, 'worker', { cluster: 'other' })], false, false, /other, which did not write this backup/],
     ]
@@ -37,6 +38,15 @@ t.test(
     }
   },
 )
+
+t.test('one manager that is cut off does not speak for the others', async (t) => {
+  const servers = [1, 2, 3].map((number) => member(number, 'manager'))
+  const facts = { cluster: 'old', requested: request, servers }
+  await t.rejects(
+    checkTakeover(servers, facts, async ({ info }) => info.target !== 'h1'),
+    /still has a quorum/,
+  )
+})
 
 t.test('a restored cluster is resumed unless it has its own backups, and has lost most of its managers', async (t) => {
   const founder = { ...member(1, 'manager'), marker: { ...request, run: 'first' } }
