@@ -337,8 +337,8 @@ async function applyPlan(
   const ids = jobs.flatMap(({ info, work }) => items.filter(({ name }) => name === work.name).map(({ id }) => [info.target, id]))
   context = { connect: withManagers(context.connect, items), targets, nodes: { ...context.nodes, ...Object.fromEntries(ids) } }
   await o.onContext?.(context)
-  await founding?.finish(client)
-  return { context, warnings: [...ofRestore, ...(await warningsOf(jobs, client, o))] }
+  const ofVolumes = (await founding?.finish(client)) ?? []
+  return { context, warnings: [...ofRestore, ...ofVolumes, ...(await warningsOf(jobs, client, o))] }
 }
 
 /** Unlike `Promise.all`, leaves no step running after a failure. */

@@ -12,7 +12,15 @@ import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild.js'
 import type { InspectedServer } from './inspect.js'
 import type { Shell } from './ssh.js'
-import { checkTakeover, findResumed, type HasQuorum, membersAmong, returnInnerData, withSurvivors } from './survivors.js'
+import {
+  checkTakeover,
+  findResumed,
+  type HasQuorum,
+  membersAmong,
+  returnInnerData,
+  unusedDataWarnings,
+  withSurvivors,
+} from './survivors.js'
 
 /** The off-site backup from which `addServers` bootstraps the cluster. */
 export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<RestoreVolumesOptions, 'onProgress'> {
@@ -48,13 +56,18 @@ export async function openBootstrapBackup(
   const run = await openSource('addServers: restore', { ...source, run: earlier ?? requested, signal }, systemClock)
   const { cluster, volumes } = run.manifest
   const others = members.filter((each) => each.cluster !== resumed?.cluster)
-  await checkTakeover(others, { cluster, requested: request, servers: inspected }, hasQuorum)
-  const servers = isRehearsal ? inspected : await withSurvivors(inspected, cluster)
+  // A test restore stays one, also if the command is repeated without that option.
+  const isOfRehearsal = isRehearsal || resumed?.marker?.isRehearsal === true
+  await checkTakeover(others, { cluster, requested: request, servers: inspected, isOfRehearsal }, hasQuorum)
+  const servers = isOfRehearsal ? inspected : await withSurvivors(inspected, cluster)
+  const keepOn = servers.flatMap(({ info }) => info.survivor?.name ?? [])
+  const isLate = resumed !== undefined && keepOn.length > 0
   return {
     servers,
     summary: `${earlier ? 'resume the' : 'bootstrap a new cluster as a'} ${isRehearsal ? 'test restore' : 'restore'} of the backup ${run.name}`,
     notes: [
       ...warningsOf(run),
+      ...(isLate ? ["data that an earlier attempt has restored stays in use, and a survivor's copy of it is only kept"] : []),
       'a backup does not include server settings; give those again, such as --acme-email and --trusted-proxy',
     ],
     /** Fills the first server's directory, and resolves with the warnings of the restore. */
@@ -72,15 +85,15 @@ export async function openBootstrapBackup(
       const lines = await shell.run('skein server found-from-run --dir "$1" --name "$2"', { args: [dir, name], input: input() })
       return lines.split('\n').filter(Boolean)
     },
-    /** Call when all servers have joined. */
-    async finish({ rebuild }: Cluster) {
+    /** Call when all servers have joined. Resolves with warnings. */
+    async finish(client: Cluster): Promise<readonly string[]> {
       for (const server of servers)
         await returnInnerData(
           server,
           volumes.map(({ binding }) => binding),
         )
-      const keepOn = servers.flatMap(({ info }) => info.survivor?.name ?? [])
-      return await rebuild.restoreVolumes({ ...source, signal, onProgress, keepOn })
+      await client.rebuild.restoreVolumes({ ...source, signal, onProgress, keepOn })
+      return isLate ? await unusedDataWarnings(client, volumes, keepOn, signal) : []
     },
   }
 }

@@ -4,10 +4,15 @@
  * directory is moved aside, and tells a repeated command that it is a survivor.
  */
 import * as v from 'valibot'
+import { isSkeinError } from '../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
+import type { ManifestVolume } from '../../features/backup/off-site/manifest.js'
+import { importedAs } from '../../features/rebuild/open-source.js'
 import { isWithin } from '../../model/data/transfer.js'
-import { sourceOf } from '../../model/data/volume.js'
+import { shellName, sourceOf } from '../../model/data/volume.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { differenceOf, type RunRequest, restoreMarkerFile } from '../../peer/offline/restore-marker.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
 import { unreachableAddresses } from './firewall.js'
 import type { InspectedServer } from './inspect.js'
 import { serverError } from './ssh.js'
@@ -71,14 +76,22 @@ export async function findResumed(
   return (await anySeesQuorum(running, hasQuorum)) ? founder : undefined
 }
 
+interface Takeover {
+  /** The cluster that wrote the backup. */
+  readonly cluster: string
+  readonly requested: RunRequest
+  readonly servers: readonly InspectedServer[]
+  /** The servers would join a test restore, which an earlier command may have begun. */
+  readonly isOfRehearsal?: boolean
+}
+
 /**
  * @param members Those that belong to no earlier attempt.
- * @param cluster The cluster that wrote the backup.
  * @throws {SkeinError} ERR_SKEIN_SERVER unless all may be taken over
  */
 export async function checkTakeover(
   members: readonly Member[],
-  { cluster, requested, servers }: { cluster: string; requested: RunRequest; servers: readonly InspectedServer[] },
+  { cluster, requested, servers, isOfRehearsal = requested.isRehearsal }: Takeover,
   hasQuorum: HasQuorum,
 ): Promise<void> {
   const refuse = ({ info, cluster }: Member, text: string): never => {
@@ -92,8 +105,7 @@ export async function checkTakeover(
     refuse(foreign, `, ${origin}. Restore onto other servers, or ${leavingAdvice(foreign.info)}`)
   }
   if (first === undefined) return
-  if (requested.isRehearsal)
-    refuse(first, ', which wrote this backup. A test restore never takes over its servers, so use others')
+  if (isOfRehearsal) refuse(first, ', which wrote this backup. A test restore never takes over its servers, so use others')
   const running = members.filter(({ info }) => info.identity?.role === 'manager' && info.unit?.isActive)
   if (await anySeesQuorum(running, hasQuorum))
     refuse(first, ', which still has a quorum. Restore its volumes with skein volume restore, or rebuild onto other servers')
@@ -123,6 +135,28 @@ export async function withSurvivors(servers: readonly InspectedServer[], cluster
     return found === undefined ? server : { shell, info: { ...info, survivor: { ...found, isMember: false } } }
   }
   return await Promise.all(servers.map(mark))
+}
+
+/** A survivor may join after an earlier attempt has restored its volumes elsewhere. Tasks then run with the older data. */
+export async function unusedDataWarnings(
+  client: Pick<Cluster, 'namespace'>,
+  saved: readonly ManifestVolume[],
+  survivors: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<readonly string[]> {
+  const warnings: string[] = []
+  for (const volume of saved.filter(({ nodeName }) => survivors.includes(nodeName))) {
+    const [name, from] = [importedAs(volume), volume.nodeName]
+    const { volumes } = client.namespace(namespaceOf(volume))
+    const now = await volumes.get(name, { signal }).catch((error: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    })
+    if (now?.nodeName === undefined || now.nodeName === from) continue
+    warnings.push(
+      `${qualifiedName(volume, name)} is in use on ${now.nodeName}, but ${from} may have data that is newer than the backup; to use that, stop its services, and run \`skein volume bind ${shellName(name)} ${from}\``,
+    )
+  }
+  return warnings
 }
 
 /** Moves the bound directories that lie in a survivor's old data directory to the same place in its new one. */

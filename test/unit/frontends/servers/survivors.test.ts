@@ -1,7 +1,13 @@
 /** Tests which servers a rebuild resumes, takes over or refuses. The servers' shells are fakes. */
 import t from 'tap'
 import type { InspectedServer } from '../../../../lib/frontends/servers/inspect.js'
-import { checkTakeover, findResumed, type Member, withSurvivors } from '../../../../lib/frontends/servers/survivors.js'
+import {
+  checkTakeover,
+  findResumed,
+  type Member,
+  unusedDataWarnings,
+  withSurvivors,
+} from '../../../../lib/frontends/servers/survivors.js'
 
 const request = { url: 'file:///backups', isRehearsal: false }
 const managers = ['10.0.0.1:7470', '10.0.0.2:7470', '10.0.0.3:7470']
@@ -46,6 +52,28 @@ t.test('one manager that is cut off does not speak for the others', async (t) =>
     checkTakeover(servers, facts, async ({ info }) => info.target !== 'h1'),
     /still has a quorum/,
   )
+})
+
+t.test('a survivor does not join a test restore that an earlier command has begun', async (t) => {
+  const servers = [member(4, 'worker')]
+  const facts = { cluster: 'old', requested: request, servers, isOfRehearsal: true }
+  await t.rejects(
+    checkTakeover(servers, facts, async () => false),
+    /A test restore never takes over/,
+  )
+})
+
+t.test("a survivor's data is reported if an earlier attempt has restored it elsewhere", async (t) => {
+  const saved = Object.entries({ kept: 'h2', late: 'h2', lost: 'h1' }).map(([name, nodeName]) => ({
+    name,
+    binding: name,
+    nodeName,
+  }))
+  const volumes = { get: async (name: string) => ({ nodeName: name === 'kept' ? 'h2' : 'new' }) }
+  t.match(await unusedDataWarnings({ namespace: () => ({ volumes }) } as never, saved as never, ['h2'], undefined), {
+    length: 1,
+    0: /^late is in use on new, .* `skein volume bind late h2`$/,
+  })
 })
 
 t.test('a restored cluster is resumed unless it has its own backups, and has lost most of its managers', async (t) => {
