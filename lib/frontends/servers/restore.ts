@@ -54,7 +54,7 @@ export async function openBootstrapBackup(
   const resumed = await findResumed(members, request, hasBackups, hasQuorum)
   const earlier = resumed?.marker?.run
   const run = await openSource('addServers: restore', { ...source, run: earlier ?? requested, signal }, systemClock)
-  const { cluster, volumes } = run.manifest
+  const { cluster, volumes, missing, withoutData } = run.manifest
   const others = members.filter((each) => each.cluster !== resumed?.cluster)
   // A test restore stays one, also if the command is repeated without that option.
   const isOfRehearsal = isRehearsal || resumed?.marker?.isRehearsal === true
@@ -87,11 +87,9 @@ export async function openBootstrapBackup(
     },
     /** Call when all servers have joined. Resolves with warnings. */
     async finish(client: Cluster): Promise<readonly string[]> {
-      for (const server of servers)
-        await returnInnerData(
-          server,
-          volumes.map(({ binding }) => binding),
-        )
+      // A survivor may have the only copy of what the backup lacks.
+      const bindings = [...[...volumes, ...missing].map(({ binding }) => binding), ...withoutData]
+      for (const server of servers) await returnInnerData(server, bindings)
       await client.rebuild.restoreVolumes({ ...source, signal, onProgress, keepOn })
       return isLate ? await unusedDataWarnings(client, volumes, keepOn, signal) : []
     },

@@ -161,7 +161,11 @@ export async function unusedDataWarnings(
 
 /** Moves the bound directories that lie in a survivor's old data directory to the same place in its new one. */
 export async function returnInnerData({ shell, info }: InspectedServer, bindings: readonly string[]): Promise<void> {
-  const inner = bindings.map(sourceOf).filter((path) => path !== info.dir && isWithin(path, info.dir))
+  // Outer directories come first. One that was created as the parent of another would count as returned.
+  const inner = bindings
+    .map(sourceOf)
+    .filter((path) => path !== info.dir && isWithin(path, info.dir))
+    .sort()
   if (info.survivor === undefined || inner.length === 0) return
   const script = `dir=$1 old=$2; shift 2
     for path; do from=$old\${path#"$dir"}

@@ -1,10 +1,13 @@
 /** Tests which servers a rebuild resumes, takes over or refuses. The servers' shells are fakes. */
+import { execFileSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
 import t from 'tap'
 import type { InspectedServer } from '../../../../lib/frontends/servers/inspect.js'
 import {
   checkTakeover,
   findResumed,
   type Member,
+  returnInnerData,
   unusedDataWarnings,
   withSurvivors,
 } from '../../../../lib/frontends/servers/survivors.js'
@@ -106,4 +109,24 @@ t.test('a repeated command recognises a survivor by its old directory', async (t
     (await withSurvivors(servers, 'old')).map(({ info }) => info.survivor ?? 'none'),
     [{ name: 'h1', isMember: true }, { name: 'of-old', isMember: false }, 'none'],
   )
+})
+
+t.test('bound directories in the old data directory return whole', { skip: process.platform !== 'linux' }, async (t) => {
+  const old = { 'identity.json': '', apps: { shop: { 'a.db': '', cache: { b: '' } }, other: { c: '' } } }
+  const dir = `${t.testdir({ skein: {}, 'skein.removed-id': old })}/skein`
+  // `runuser` needs root.
+  const run = async (script: string, { args }: { args: string[] }) =>
+    execFileSync('sh', ['-ec', `runuser() { shift 3; "$@"; }; ${script}`, 'sh', ...args])
+  const server = { shell: { run }, info: { dir, survivor: { node: 'id' } } } as unknown as InspectedServer
+  const bindings = ['apps/shop/cache@shop_cache.1', 'apps/shop@shop_db.1', 'gone@shop_web.1'].map((each) => `${dir}/${each}`)
+  for (const _attempt of [1, 2]) {
+    await returnInnerData(server, ['shop_db', ...bindings])
+    t.same(readdirSync(dir, { recursive: true }).sort(), [
+      'apps',
+      'apps/shop',
+      'apps/shop/a.db',
+      'apps/shop/cache',
+      'apps/shop/cache/b',
+    ])
+  }
 })
