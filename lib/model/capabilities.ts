@@ -123,6 +123,8 @@ export const capabilities = {
   jobTurns: 11,
   /** Compose files in backups. */
   composeFiles: 11,
+  /** A rebuild keeps the data of surviving nodes. */
+  survivingData: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

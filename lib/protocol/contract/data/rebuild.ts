@@ -5,6 +5,7 @@
  */
 
 import * as v from 'valibot'
+import { levelFor } from '../../../model/capabilities.js'
 import type { ServiceRef } from '../../../model/service-ref.js'
 import type { WarningOptions } from '../../../model/warning.js'
 import type { Call, WarningCall } from '../call.js'
@@ -142,6 +143,7 @@ export const rebuildMethods = {
     params: v.strictObject({ nodes: v.array(shortText) }),
     result: returns<readonly VolumePlacement[]>(),
     effect: 'read',
+    level: levelFor('survivingData'),
   }),
   /** Without `service`, ends the rehearsal. */
   'rebuild.start': defineMethod({
