@@ -146,7 +146,10 @@ export class OutgoingTransfer extends TransferSession {
 
   async #ownWriters() {
     const writers = await containersAt(this.deps.engine, this.places, 'write')
-    return writers.filter(({ Labels, State }) => Labels?.[dockerLabels.node] === this.deps.node && State === 'running')
+    const { node, pauses } = this.deps
+    return writers.filter(
+      ({ Id, Labels, State }) => Labels?.[dockerLabels.node] === node && (State === 'running' || pauses.hasFault(Id)),
+    )
   }
 
   /**

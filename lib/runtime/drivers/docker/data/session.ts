@@ -19,7 +19,7 @@ export interface DataSessionDeps extends MoverDeps {
   /** The peer's own directory, which must never be moved. */
   readonly dir: string | undefined
   nodeName(): string
-  readonly pauses: Pick<PausedContainers, 'pause' | 'resume'>
+  readonly pauses: Pick<PausedContainers, 'pause' | 'resume' | 'hasFault'>
 }
 
 /** Long enough for a task's stop and an election. After it, the next pass has to read the target's files again. */

@@ -128,6 +128,11 @@ export class PausedContainers {
     return new Map([...byOthers, ...failed])
   }
 
+  /** Whether its unpause has failed. It may have been thawed, and write, although the engine calls it paused. */
+  hasFault(container: string): boolean {
+    return this.#pauses.get(container)?.fault !== undefined
+  }
+
   /** Whether the container was paused at any time in the last `ms`. */
   wasWithin(container: string, ms: number): boolean {
     return (this.#endedAtMs.get(container) ?? Number.NEGATIVE_INFINITY) >= performance.now() - ms

@@ -147,6 +147,10 @@ await t.test('a failed unpause fails the pass, and is reported and repeated unti
   const served = transfer.offer.ticket as unknown as { read(params: object, signal: AbortSignal): AsyncIterable<Buffer> }
   const frames = await buffer(served.read({ pass: 1 }, signal))
   await t.rejects(Array.fromAsync(changesIn([frames])), { name: 'PermanentMirrorError', message: /cannot unpause/ })
+  // The container may have been thawed behind the engine's back, so a later pass must not take it for paused.
+  transfer.allow(2, 'paused')
+  const later = await buffer(served.read({ pass: 2 }, signal))
+  await t.rejects(Array.fromAsync(changesIn([later])), { name: 'PermanentMirrorError', message: /cannot unpause/ })
   t.match((await pauses.faults(engine, 'n')).get('db'), /cannot unpause its container; run docker restart db there/)
   t.same([...guarded], ['pause db'])
   await t.rejects(pauses.resume(engine, 'db'))
