@@ -100,16 +100,21 @@ function textOf(path: string): string {
 }
 
 async function fetchTo(selection: Selection, target: string, overwrite: boolean): Promise<FetchedFiles> {
-  const isNew = (await lstat(target).catch(() => undefined)) === undefined
-  if (!isNew && !overwrite) {
+  const checkTarget = async (): Promise<boolean> => {
+    const isFree = (await lstat(target).catch(() => undefined)) === undefined
+    if (isFree || overwrite) return isFree
     const message = `${target} exists already; choose another target, or replace its files with --force (in code, overwrite)`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'file', name: target })
   }
+  await checkTarget()
+  /** Whether this call creates the target. Undefined until the first entry, which may be many minutes into the archive. */
+  let isNew: boolean | undefined
   const name = basename(target) || 'backup'
   const moved = (path: string): string => Buffer.from(name).toString('latin1') + path.slice(selection.top.length)
   let [files, sizeBytes, hasAttributes] = [0, 0, false]
   async function* entries(): AsyncGenerator<ReadEntry> {
     for await (const item of selfContainedItems(selection)) {
+      isNew ??= await checkTarget()
       if (item.entry.type !== 'directory' && item.entry.type !== 'pipe') files++
       sizeBytes += item.entry.sizeBytes
       hasAttributes ||= item.entry.attributes !== undefined

@@ -78,6 +78,27 @@ t.test('nothing is overwritten unless asked, and then no link in the target is f
   t.same(contents(), ['saved', 'saved', 'stays', 'precious'])
 })
 
+t.test('a target that appears while the archive is searched is neither replaced nor removed', async (t) => {
+  const [dir, target] = [t.testdir(), memoryTarget()]
+  await write(target, { volumes: { data: tarOf({ path: 'a', content: 'saved' }) } })
+  const run = await openRun(target, { key })
+  for (const [path, code] of [
+    ['a', 'ERR_SKEIN_ALREADY_EXISTS'],
+    ['absent', 'ERR_SKEIN_NOT_FOUND'],
+  ] as const) {
+    const to = `${dir}/${path}`
+    // The volume's archive is opened after the first check of the target.
+    const opened = new Proxy(run, {
+      get(run, name) {
+        if (name === 'volume') fs.mkdirSync(`${to}/mine`, { recursive: true })
+        return Reflect.get(run, name)
+      },
+    })
+    await t.rejects(browse(opened, undefined).fetch({ volume, path }, to), { code })
+    t.same(fs.readdirSync(to), ['mine'])
+  }
+})
+
 t.test('no path in a backup leads outside the target', needsPosix, async (t) => {
   const dir = t.testdir({ outside: { secret: 'kept' } })
   const outside = { path: 'out', type: 'link', link: `${dir}/outside` } as const
