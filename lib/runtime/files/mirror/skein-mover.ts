@@ -14,6 +14,7 @@ import { handlesAttributes } from './attributes.js'
 import { changesIn, frameOf, framesOf, type MirrorChange, PermanentMirrorError } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree, surveyDisk } from './disk.js'
+import { rejectAttributes } from './find-attributes.js'
 import { peekAt } from './peek.js'
 import { MirrorReceiver } from './receiver.js'
 import { RemoteIndex } from './remote-index.js'
@@ -77,7 +78,7 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChang
   if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)
   if (command.type === 'send') {
     // Managers recognise this text; see `model/legacy-text/transfer`, which the mover cannot import.
-    if (!handlesAttributes())
+    if (!handlesAttributes() && !(await rejectAttributes([...roots, ...nestedMounts.values()])))
       yield {
         type: 'warning',
         text: `ACLs and extended attributes are not kept, because Node.js on ${command.node} lacks node:ffi`,

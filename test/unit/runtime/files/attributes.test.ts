@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { saysAttributesAreLost } from '../../../../lib/model/legacy-text/transfer.js'
 import { handlesAttributes, readAttributes, writeAttributes } from '../../../../lib/runtime/files/mirror/attributes.js'
 import { isCopiedAttribute } from '../../../../lib/runtime/files/mirror/changes.js'
+import { rejectAttributes } from '../../../../lib/runtime/files/mirror/find-attributes.js'
 import { MirrorReceiver } from '../../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../../lib/runtime/files/mirror/remote-index.js'
 import { sendChanges } from '../../../../lib/runtime/files/mirror/send.js'
@@ -86,6 +87,23 @@ t.test('a transfer fails if the receiver cannot keep an attribute', needsLinux, 
   await importArchive(`${dir}/to`, archiveWith('x'))
   t.equal(readAttributes(`${dir}/to/a`, '0'), undefined, 'a directory that the archive only implies gets none')
 })
+
+t.test(
+  'a node without node:ffi refuses only data that has attributes',
+  { ...needsPrograms('tar'), ...(needsLinux.skip && needsLinux) },
+  async (t) => {
+    const dir = t.testdir({ plain: { file: '' }, one: { file: '' }, two: { file: '' }, three: { folder: {} } })
+    t.equal(await rejectAttributes([`${dir}/plain`]), true)
+    for (const [root, name, attributes] of [
+      ['one', 'file', { 'user.a': 'b' }],
+      ['two', 'file', { 'system.posix_acl_access': acl }],
+      ['three', 'folder', { 'system.posix_acl_default': acl }],
+    ] as const) {
+      writeAttributes(`${dir}/${root}/${name}`, '0', attributes)
+      await t.rejects(rejectAttributes([`${dir}/plain`, `${dir}/${root}`]), new RegExp(`^"./${name}/?" has an ACL`))
+    }
+  },
+)
 
 t.test("the host's own attributes are not copied", async (t) => {
   const copied = ['user.a', 'trusted.gfid', 'security.capability', 'security.NTACL', 'system.posix_acl_default']

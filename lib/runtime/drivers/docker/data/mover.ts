@@ -37,8 +37,8 @@ export interface MoverDeps {
 }
 
 const startWithinMs = 60_000
-/** Node cannot sync a file system or create a named pipe. */
-const tools = ['sync', 'mkfifo']
+/** Node cannot sync a file system or create a named pipe. Without `node:ffi`, it cannot see extended attributes either. */
+const tools = ['sync', 'mkfifo', 'tar']
 /** The mover needs `node:ffi` for extended attributes. The first releases that have it require this flag. */
 const nodeFlags = ['--experimental-ffi'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag))
 
