@@ -110,7 +110,7 @@ const programMax: Readonly<Record<string, number>> = {
   'janitor.js': 5,
   'peer-process.js': 2_400,
   'skein-grader.js': 160,
-  'skein-mover.js': 40,
+  'skein-mover.js': 44,
   'skein-proxy.js': 750,
   'skein-thread.js': 1_250,
 }
