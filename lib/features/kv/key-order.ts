@@ -19,7 +19,8 @@ interface Lane {
   /** The kind of the writes in flight. */
   kind: WriteKind
   inFlight: number
-  readonly waiting: Set<Waiting>
+  /** Most keys never have a waiting write, and get no set. */
+  waiting: Set<Waiting> | undefined
 }
 
 interface Waiting {
@@ -27,6 +28,8 @@ interface Waiting {
   readonly kind: WriteKind
   start(): void
 }
+
+const newLane = (key: string): Lane => ({ key, kind: 'plain', inFlight: 0, waiting: undefined })
 
 export class KeyOrder {
   readonly #clock: Clock
@@ -43,14 +46,12 @@ export class KeyOrder {
   write<T>(keys: readonly string[], kind: WriteKind, head: CallHead, send: (head: CallHead) => Promise<T>): Promise<T> {
     const lanes = (keys.length === 1 ? keys : [...new Set(keys)]).map((key) => this.#laneOf(key))
     const isFree = (lane: Lane): boolean =>
-      lane.waiting.size === 0 && (lane.inFlight === 0 || (kind === 'increment' && lane.kind === kind))
+      !lane.waiting?.size && (lane.inFlight === 0 || (kind === 'increment' && lane.kind === kind))
     return lanes.every(isFree) ? this.#send(lanes, kind, head, send) : this.#sendLater(lanes, kind, head, send)
   }
 
   #laneOf(key: string): Lane {
-    const lane = this.#lanes.get(key) ?? { key, kind: 'plain', inFlight: 0, waiting: new Set() }
-    this.#lanes.set(key, lane)
-    return lane
+    return this.#lanes.getOrInsertComputed(key, newLane)
   }
 
   async #send<T>(lanes: readonly Lane[], kind: WriteKind, head: CallHead, send: (head: CallHead) => Promise<T>): Promise<T> {
@@ -74,7 +75,7 @@ export class KeyOrder {
       const leave = (): void => {
         cancel()
         unlisten?.()
-        for (const lane of lanes) lane.waiting.delete(write)
+        for (const lane of lanes) lane.waiting?.delete(write)
       }
       const fail = (error: SkeinError): void => {
         leave()
@@ -89,7 +90,7 @@ export class KeyOrder {
         this.#send(lanes, kind, rest, send).then(resolve, reject)
       }
       const write = { lanes, kind, start }
-      for (const lane of lanes) lane.waiting.add(write)
+      for (const lane of lanes) lane.waiting = (lane.waiting ?? new Set()).add(write)
       const cancel = this.#clock.after(deadlineMs, () => {
         const message = `an earlier write to the same key did not finish within ${deadlineMs} ms; this one was not sent`
         fail(new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'earlier write', timeoutMs: deadlineMs }))
@@ -104,17 +105,17 @@ export class KeyOrder {
   #release(lanes: readonly Lane[]): void {
     for (const lane of lanes) {
       if (lane.inFlight > 0) continue
-      if (lane.waiting.size === 0) this.#lanes.delete(lane.key)
-      else this.#sendGroup(lane)
+      if (lane.waiting?.size) this.#sendGroup(lane.waiting)
+      else this.#lanes.delete(lane.key)
     }
   }
 
-  #sendGroup({ waiting }: Lane): void {
+  #sendGroup(waiting: ReadonlySet<Waiting>): void {
     const opened = new Set<Lane>()
     for (const write of waiting) {
       const joinsGroup = (lane: Lane): boolean =>
-        opened.has(lane) && lane.kind === write.kind && (write.kind === 'increment' || lane.waiting.size > 1)
-      const isNext = (lane: Lane): boolean => lane.waiting.values().next().value === write
+        opened.has(lane) && lane.kind === write.kind && (write.kind === 'increment' || (lane.waiting?.size ?? 0) > 1)
+      const isNext = (lane: Lane): boolean => lane.waiting?.values().next().value === write
       if (!write.lanes.every((lane) => isNext(lane) && (lane.inFlight === 0 || joinsGroup(lane)))) return
       for (const lane of write.lanes) opened.add(lane)
       write.start()

@@ -43,10 +43,13 @@ export function markedReleases(view: StoreView, of: StackIdentity): readonly Rel
   return supports(view.cluster, 'releaseMarks') ? releases : releases.map((each) => withInferredMarks(view, each))
 }
 
+const markedKinds: ReadonlySet<string> = new Set(['cluster', 'service', 'task', 'volume', 'release'])
+
 /** Follows the operations of every command, and derives the marks from the rows that they have written. */
 export function recordMarks(draft: StoreDraft, ops: readonly { readonly op: string; readonly name?: unknown }[]): void {
   const { tables } = draft
-  if (!supports(tables.cluster, 'releaseMarks')) return
+  // Most commands write only keys or jobs.
+  if (!draft.previous.some(({ kind }) => markedKinds.has(kind)) || !supports(tables.cluster, 'releaseMarks')) return
   const [services, completed, stacks] = [new Set<string>(), new Set<string>(), new Map<string, StackIdentity>()]
   // The loop also visits the rows that it writes.
   for (const row of draft.previous) {
