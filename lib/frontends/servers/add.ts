@@ -183,8 +183,7 @@ async function addTo(
   const isTakeover = servers.some(({ info }) => info.survivor?.isMember)
   if (isTakeover && !o.confirm)
     throw invalidOption('confirm', 'confirm: taking over a server of the old cluster needs a confirmation of the plan', o.confirm)
-  if (!(await isConfirmed(o, plan, isTakeover ? 'removal' : 'change')))
-    return { plan, isApplied: false, warnings: [], context: o.context }
+  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
   const shouldKeep = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(shouldKeep)
   const { context, warnings } = await applyPlan(jobs, known, build, o, founding)

@@ -43,7 +43,7 @@ export interface ServerPlan {
 
 /** The options of every call that changes servers. */
 export interface ChangeOptions extends SshOptions, WarningOptions {
-  /** Sees the plan before anything changes, and returns whether to go on. Undefined fails a removal, and otherwise warns. Default: go on. */
+  /** Sees the plan before anything changes, and returns whether to go on. Undefined fails the call. Default: go on. */
   readonly confirm?: ((plan: ServerPlan) => boolean | Promise<boolean>) | undefined
   /** Called with a line for each step that is done. */
   readonly onProgress?: ((text: string) => void) | undefined

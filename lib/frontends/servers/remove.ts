@@ -103,7 +103,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const { blockers, notes } = await checkRemoval(client, removal)
   throwIfAny(blockers)
   const plan = removalPlan(removal, notes)
-  if (!(await isConfirmed(o, plan, 'removal'))) return { plan, isApplied: false, warnings: [] }
+  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
   if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
 
   // An empty `connect` tells `onContext` that no cluster is left.

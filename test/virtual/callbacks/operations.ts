@@ -13,7 +13,6 @@ import { Readable } from 'node:stream'
 import { targetOutage, withOutageRetries } from '../../../lib/features/backup/off-site/outages.js'
 import { imagesClient } from '../../../lib/features/images/client.js'
 import { interpolate, loadEnvFile, loadStack } from '../../../lib/features/stacks/compose/index.js'
-import { isConfirmed } from '../../../lib/frontends/servers/confirm.js'
 import { removeServers } from '../../../lib/frontends/servers/index.js'
 import type { Peer } from '../../../lib/index.js'
 import { FileHost } from '../file-hosts.js'
@@ -199,11 +198,4 @@ export const operationRows: readonly Row[] = [
   serverRow('confirm', { ...awaited, nothing: 'fails' }),
   serverRow('onProgress', cancelling),
   serverRow('onContext', awaited),
-  {
-    covers: ['ChangeOptions.confirm'],
-    variant: 'of other changes',
-    named: /confirm/,
-    outcomes: { ...awaited, nothing: 'warns' },
-    run: async ({ faulty }) => assert.ok(await isConfirmed({ confirm: faulty(() => true) }, {})),
-  },
 ]

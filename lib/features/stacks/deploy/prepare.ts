@@ -53,7 +53,7 @@ import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { toDiscard, toRecreate, withAnonymousVolumes } from './recreate.js'
 import { rejectUnsupportedOnRemote } from './remote.js'
-import { admitSecondWriters } from './second-writers.js'
+import { admitSecondWriters, rejectEarlyWriters } from './second-writers.js'
 import { rejectConflicts, selectServices, withoutAbsentDependencies } from './selection.js'
 import { planStopped } from './stopped.js'
 
@@ -196,6 +196,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
         .get(volume.slice(stack.name.length + 1))?.source === volume,
   )
   const mayShare = o.shareVolumes === true || o.isRollback === true
+  if (!mayShare) rejectEarlyWriters(planner)
   const sharedVolumes = [
     ...admitSharedVolumes(stack.name, stack.services, current, { mayShare, removed: memory.removed, resting }),
     ...(await admitSecondWriters(flow, secondWriters(services.create, orphans), o)),

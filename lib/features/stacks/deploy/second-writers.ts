@@ -1,9 +1,10 @@
 /**
- * Protects data when a service is renamed without `--prune`. The old service keeps running, so the new one would be a "second
- * writer" to the same volumes.
+ * Protects data from a "second writer": a service that gets a volume while another still writes to it. That happens after a rename
+ * without `--prune`, or if the old service cannot be updated first.
  */
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { SecondWriter } from './orphaned-writers.js'
 
 /**
@@ -25,6 +26,15 @@ export async function admitSecondWriters(
     warnings.push(message)
   }
   return warnings
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function rejectEarlyWriters(planner: ReleasePlanner): void {
+  for (const step of planner.steps()) {
+    if (step.type !== 'warning' || step.about !== 'volume') continue
+    const message = `${step.text}; skein deploy --share-volumes allows both; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'in-use' })
+  }
 }
 
 function holdsDatabase({ calls, call }: Workflow, names: readonly string[]): Promise<boolean> {

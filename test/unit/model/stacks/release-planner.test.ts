@@ -8,6 +8,7 @@
  */
 import { ok } from 'node:assert'
 import t from 'tap'
+import { rejectEarlyWriters } from '../../../../lib/features/stacks/deploy/second-writers.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { admitSharedVolumes } from '../../../../lib/model/stacks/release-conflicts.js'
@@ -97,4 +98,15 @@ t.test('a second stack may write to a volume only if it is external, allowed or 
   t.match(admit({ ...preview, task: { ...preview.task, mounts } }), [message])
   t.strictSame(admit({ ...preview, ...data }), [])
   t.strictSame(admit(own('prod')), [])
+})
+
+t.test('a deploy is refused if the old writer of a volume cannot be updated before the new one starts', async (t) => {
+  t.doesNotThrow(() => rejectEarlyWriters(plannerOf({ a: data }, { a: {}, b: data })))
+  t.throws(
+    () => rejectEarlyWriters(plannerOf({ a: data }, { a: { dependsOn: ['b'], preDeploy: { command: ['migrate'] } }, b: data })),
+    {
+      code: 'ERR_SKEIN_PRECONDITION',
+      message: /^b may start while a still writes to data; .*--share-volumes/,
+    },
+  )
 })
