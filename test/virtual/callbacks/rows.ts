@@ -18,5 +18,8 @@ export const exemptions: Readonly<Record<string, readonly string[]>> = {
   ],
   'it is part of a test, which its error should fail': ['ManualClock', 'TestAuthority', 'Credentials'],
   'skein supplies it, and a driver only passes it on': ['Unit.start(onDelay)', 'ExecOptions.onDelay'],
+  'skein never calls it, and only takes a type from it': ['Queue.result'],
+  'the framework supplies it': ['DashboardHandler(next)', 'RateLimitOperation(callback)'],
+  'it needs an HTTP server, so own-server.test.ts tests its mistakes': ['DashboardHandlerOptions.authorize'],
   'its type is internal, and only shows through the API': ['EngineStore', 'DataHost', 'Acknowledged', 'RaftLog'],
 }
