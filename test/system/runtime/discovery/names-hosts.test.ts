@@ -72,8 +72,8 @@ t.test('deploy, node ls and doctor print the missing firewall rule, and adding i
   )
   t.same(
     findings.flatMap(({ check, state }) => (state === 'stop' ? check : [])),
-    ['quorum'],
-    'only the lone manager prevents a stop',
+    [],
+    'nothing prevents a stop',
   )
   execSync(command)
   t.equal(await fetchDb(), 'root:x:0:')
