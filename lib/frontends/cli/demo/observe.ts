@@ -48,11 +48,14 @@ export async function waitForRunning(cluster: Cluster, fleet: DemoFleet, count: 
 
 /** Asks every running replica for its task id over HTTP. Returns the first mismatch, or undefined. */
 export async function checkAllRespond(cluster: Cluster): Promise<string | undefined> {
-  const { items } = await cluster.tasks.list({ service: 'demo_web' })
-  const tasks = items.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away)
+  // A task can fail before it listens, and is then replaced: the peers share one host, and may choose the same port.
+  const replicas = await pollUntil('every replica says where it listens', async () => {
+    const { items } = await cluster.tasks.list({ service: 'demo_web' })
+    const tasks = items.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away)
+    return await Promise.all(tasks.map(async (task) => ({ task, url: await addressOf(cluster, task) })))
+  })
   const responses = await Promise.all(
-    tasks.map(async (task) => {
-      const url = await pollUntil(`${task.name} says where it listens`, () => addressOf(cluster, task))
+    replicas.map(async ({ task, url }) => {
       const { task: taskId } = JSON.parse(await fetchText(url)) as { task: string }
       return taskId === task.id ? undefined : `${task.id} answered as ${taskId}`
     }),
@@ -60,12 +63,15 @@ export async function checkAllRespond(cluster: Cluster): Promise<string | undefi
   return responses.find((response) => response !== undefined)
 }
 
-export async function addressOf(cluster: Cluster, task: Task): Promise<string | undefined> {
+/** @throws with the task's output, if that has no address yet */
+export async function addressOf(cluster: Cluster, task: Task): Promise<string> {
+  const lines: string[] = []
   for await (const { text } of cluster.tasks.logs(task.id)) {
+    lines.push(text)
     const found = /listening on (http:\S+)/.exec(text)
     if (found?.[1] !== undefined) return found[1]
   }
-  return undefined
+  throw new Error(`${task.name} has printed ${lines.join(' ') || 'nothing'}`)
 }
 
 export function fetchText(url: string): Promise<string> {
