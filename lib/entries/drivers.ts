@@ -30,7 +30,7 @@ export type {
   UnitEnd,
   UnitUsage,
 } from '../runtime/drivers/driver.js'
-export type { EngineStore, EngineStoreHost } from '../runtime/drivers/engine-store.js'
+export type { EngineStore } from '../runtime/drivers/engine-store.js'
 export {
   type InlineContext,
   type InlineDriverOptions,

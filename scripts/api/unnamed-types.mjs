@@ -20,7 +20,9 @@ const internals = ['EngineStore', 'Access', 'Node']
 
 /** One line for each type that needs an export. */
 export function unnamedTypes(program) {
-  const reached = new Set([...catalogue(program).values()].filter(({ exports }) => exports.length > 0))
+  // A driver names `EngineStore` only to pass on the store of another driver.
+  const exported = [...catalogue(program).values()].filter(({ name, exports }) => exports.length > 0 && name !== 'EngineStore')
+  const reached = new Set(exported)
   for (const { uses } of reached) for (const used of uses) if (!internals.includes(used.name)) reached.add(used)
   return [...reached]
     .filter(({ name, kind, exports }) => exports.length === 0 && kind !== 'const' && !helpers.includes(name))

@@ -101,6 +101,8 @@ await t.test(
     // This cluster has no Docker engine, so it lacks the series of volumes and of WireGuard tunnels. Other tests cover those. Their
     // names are taken from the metrics of an empty store.
     for (const name of Object.keys({ ...volumeMetrics(new Tables(), 0), ...routedMetrics(new Tables()) })) named.delete(name)
+    // Only an app's own `/metrics` has this one.
+    named.delete('skein_queue_metrics_up')
     await eventually(
       'all series have appeared',
       async () => {
