@@ -189,6 +189,7 @@ t.test('files: a line that cannot be written is counted, and the ones after it a
 t.test("files: a killed process's log is read up to its last whole line, and continues in a new file", async (t) => {
   const dir = t.testdir()
   const first = new TaskLog({ dir, bytesMax, filesMax: 3 })
+  t.teardown(() => first.close())
   await first.append('stdout', [lineOf('x'.repeat(bytesMax - 40))])
   await first.append('stdout', [lineOf('last')])
   for (const torn of ['2030-01-31T12:00:00.000Z stdout half a li', '\0'.repeat(5_000)]) {
@@ -197,6 +198,7 @@ t.test("files: a killed process's log is read up to its last whole line, and con
     t.equal((await texts(next)).at(-1), 'last', 'without a torn line')
   }
   const again = await TaskLog.reopen({ dir, bytesMax, filesMax: 3 })
+  t.teardown(() => again.close())
   await again.append('stdout', [lineOf('new')])
   t.same((await texts(again)).slice(-2), ['last', 'new'])
   t.same(readdirSync(dir).sort(), ['1.log', '2.log', '3.log'])
