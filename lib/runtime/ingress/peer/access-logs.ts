@@ -15,6 +15,7 @@ const inMemory = { bytesMax: 1024 * 1024, filesMax: 2 }
 export class AccessLogs {
   readonly #dir: string | undefined
   readonly #logs = new Map<string, Promise<TaskLog>>()
+  #isClosed = false
 
   /** @param dir Undefined keeps the logs in memory. */
   constructor(dir: string | undefined) {
@@ -22,7 +23,11 @@ export class AccessLogs {
   }
 
   async append(records: AccessRecords): Promise<void> {
-    for (const [service, text] of records) await (await this.#logOf(service)).appendRecords(Buffer.from(text))
+    for (const [service, text] of records) {
+      // Nobody would close a file that is opened now, and Node throws when it collects an open handle.
+      if (this.#isClosed) return
+      await (await this.#logOf(service)).appendRecords(Buffer.from(text))
+    }
   }
 
   async *read(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
@@ -46,6 +51,7 @@ export class AccessLogs {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
     await Promise.allSettled([...this.#logs.values()].map(async (log) => await (await log).close()))
   }
 

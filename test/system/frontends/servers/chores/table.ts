@@ -42,11 +42,19 @@ const nativeRule = (rule: string) => ({
 const managedLink = `[ -e /sys/class/net/lan0 ] || { ip link add lan0 type veth peer name lan1; ip link set lan1 up; }
   printf '[Match]\\nName=lan0\\n' >/etc/systemd/network/lan.network; systemctl start systemd-networkd`
 
-const moveDataRoot = `systemctl stop docker.socket docker; cp -a /var/lib/docker /var/lib/docker-new; mv /var/lib/docker /var/lib/docker-old
-  echo '{ "data-root": "/var/lib/docker-new" }' >/etc/docker/daemon.json; systemctl start docker`
-/** The containers' resolver does not know the name. The script fails unless they come to ask the new one. */
-const replaceResolver = `ip addr add 10.78.0.53/32 dev lo; echo 'payments.test 10.78.0.1' >/etc/dnsd.conf
-  systemd-run busybox dnsd -i 10.78.0.53; echo nameserver 10.78.0.53 >/etc/resolv.conf
+/** The new root is inside the old one, because that is the server's only disk that can hold an engine's layers. */
+const moveDataRoot = `systemctl stop docker.socket docker; cd /var/lib/docker; old=$(ls); mkdir moved; cp -a $old moved; rm -r $old
+  echo '{ "data-root": "/var/lib/docker/moved" }' >/etc/docker/daemon.json; systemctl start docker`
+/** A DNS server that says that every name is 10.78.0.1. */
+const resolver = `const socket = require("dgram").createSocket("udp4").bind(53, "10.78.0.53")
+  socket.on("message", (query, { port, address }) => {
+    const question = query.subarray(12, query.indexOf(0, 12) + 5)
+    const [header, record] = ["81800001000100000000", "c00c000100010000000100040a4e0001"].map((hex) => Buffer.from(hex, "hex"))
+    socket.send([query.subarray(0, 2), header, question, record], port, address)
+  })`
+/** The script fails unless the containers come to ask the new resolver. */
+const replaceResolver = `ip addr add 10.78.0.53/32 dev lo; ufw allow to 10.78.0.53; echo '${resolver}' >resolver.cjs
+  systemd-run $(readlink /proc/$(systemctl show -P MainPID skein)/exe) $PWD/resolver.cjs; echo nameserver 10.78.0.53 >/etc/resolv.conf
   for id in ${one('web')}; do
     timeout 60 sh -c "until docker exec $id /busybox nslookup -type=a payments.test | grep -F 10.78.0.1; do sleep 1; done"
   done`
@@ -92,7 +100,8 @@ export const chores = {
       undo: liveRestore(false),
     },
     { name: "an update of Docker's packages", does: `${install('docker.io', 'containerd')}; systemctl restart docker` },
-    { name: 'a moved data root', does: moveDataRoot },
+    // A container records its volumes' paths, so Docker cannot start it again, with or without skein.
+    { name: 'a moved data root', does: moveDataRoot, cause: /evaluating symlinks/, removesContainers: true },
     { name: 'a reboot', does: ({ servers }) => servers.shutDown(1).then(() => servers.up(1)) },
     existsSync(newestEngine)
       ? { name: 'an upgrade to the newest engine', does: upgradeEngine }
