@@ -115,7 +115,7 @@ async function recover(server: ShopServer, { cause }: Chore) {
 /** The commands that change something. Advice to read a log is no remedy. */
 function commandsIn(remedy: string): readonly string[] {
   const command =
-    /skein compose (?:start|up -d --force-recreate)|skein service (?:restart|start) \S*\w|docker (?:unpause|start) \S*\w|systemctl restart \S*\w/g
+    /skein compose start|skein service (?:restart|start) \S*\w|docker (?:unpause|start) \S*\w|systemctl restart \S*\w/g
   return remedy.match(command) ?? []
 }
 

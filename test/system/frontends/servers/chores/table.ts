@@ -42,8 +42,12 @@ const nativeRule = (rule: string) => ({
 const managedLink = `[ -e /sys/class/net/lan0 ] || { ip link add lan0 type veth peer name lan1; ip link set lan1 up; }
   printf '[Match]\\nName=lan0\\n' >/etc/systemd/network/lan.network; systemctl start systemd-networkd`
 
-/** The new root is inside the old one, because that is the server's only disk that can hold an engine's layers. */
+/**
+ * The new root is inside the old one, because that is the server's only disk that can hold an engine's layers.
+ * The manual asks for the link: a container records its volumes' paths, and Docker cannot start it without them.
+ */
 const moveDataRoot = `systemctl stop docker.socket docker; cd /var/lib/docker; old=$(ls); mkdir moved; cp -a $old moved; rm -r $old
+  ln -s moved/volumes volumes
   echo '{ "data-root": "/var/lib/docker/moved" }' >/etc/docker/daemon.json; systemctl start docker`
 /** A DNS server that says that every name is 10.78.0.1. */
 const resolver = `const socket = require("dgram").createSocket("udp4").bind(53, "10.78.0.53")
@@ -100,8 +104,7 @@ export const chores = {
       undo: liveRestore(false),
     },
     { name: "an update of Docker's packages", does: `${install('docker.io', 'containerd')}; systemctl restart docker` },
-    // A container records its volumes' paths, so Docker cannot start it again, with or without skein.
-    { name: 'a moved data root', does: moveDataRoot, cause: /evaluating symlinks/, removesContainers: true },
+    { name: 'a moved data root', does: moveDataRoot },
     { name: 'a reboot', does: ({ servers }) => servers.shutDown(1).then(() => servers.up(1)) },
     existsSync(newestEngine)
       ? { name: 'an upgrade to the newest engine', does: upgradeEngine }
