@@ -59,6 +59,6 @@ t.test('lines that arrive after the logs have closed open no file', async (t) =>
   const dir = t.testdir()
   const logs = new AccessLogs(dir)
   await logs.close()
-  await logs.append([['web', '2030-01-31T12:00:00.000Z stdout {}\n']])
+  await logs.append(new Map([['web', '2030-01-31T12:00:00.000Z stdout {}\n']]))
   t.same(await readdir(dir), [])
 })
