@@ -81,6 +81,7 @@ export function certificateRestarts(deps: ControllerDeps, open: Open): Controlle
       const nowMs = deps.clock.now()
       attempts = new Map(attempts.entries().filter(([, atMs]) => nowMs - atMs < dayMs))
       const due = [...view.services()].filter((service) => outdatedIn(view, service) !== undefined)
+      if (due.length === 0) return undefined
       const restarting = [...view.services()].filter((service) => hasTurn(view, service, deps.clock.wallMs()))
       const busy = new Set(restarting.map(namespaceOf))
       for (const service of due) {
@@ -100,7 +101,7 @@ export function certificateRestarts(deps: ControllerDeps, open: Open): Controlle
         attempts.set(key, nowMs)
         deps.logger.info({ service: service.spec.name }, 'restarting a service for its renewed certificate')
       }
-      return due.length === 0 ? undefined : { againMs: waitMs }
+      return { againMs: waitMs }
     },
   })
 }

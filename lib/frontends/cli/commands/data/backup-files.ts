@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises'
 import { join, posix, resolve } from 'node:path'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import { namedSourceOf } from '../../../../model/data/volume.js'
-import { qualifiedName } from '../../../../model/tenants/namespace.js'
+import { namespaceOf, qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { BackupFile, BackupVolume } from '../../../../protocol/contract/data/backup-files.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { passphraseOf } from '../../passphrase.js'
@@ -40,10 +40,10 @@ export async function listFiles(
   if (volume === undefined) {
     const columns: readonly Column<BackupVolume>[] = [
       { head: 'VOLUME', text: ({ name }) => name },
-      { head: 'NAMESPACE', text: (each) => each.namespace ?? 'default' },
+      { head: 'NAMESPACE', text: namespaceOf },
       { head: 'SIZE', text: ({ sizeBytes }) => formatMemory(sizeBytes) },
     ]
-    const items = backup.volumes.filter((each) => namespace === undefined || (each.namespace ?? 'default') === namespace)
+    const items = backup.volumes.filter((each) => namespace === undefined || namespaceOf(each) === namespace)
     output.list({ items, version: 0, stale: false }, columns, (each) => qualifiedName(each, each.name))
     return exitCodes.done
   }
