@@ -16,6 +16,8 @@ export class AppEvents extends EventEmitter<PeerEvents> {
   #isLeaderLost = false
   /** The last `leader` event, while it still holds. */
   #present: LeaderEvent | undefined
+  /** The present leader, while its name is unknown. */
+  #unnamed: { readonly leader: string; readonly term: number } | undefined
 
   get knowsLeader(): boolean {
     return this.#present?.leader !== undefined
@@ -23,6 +25,7 @@ export class AppEvents extends EventEmitter<PeerEvents> {
 
   forgetLeader(): void {
     this.#present = undefined
+    this.#unnamed = undefined
   }
 
   /**
@@ -39,11 +42,24 @@ export class AppEvents extends EventEmitter<PeerEvents> {
     })
   }
 
-  /** Raft reports no leader at each step of an election. The app is notified of the first step only. */
+  /**
+   * Raft reports no leader at each step of an election. The app is notified of the first step only. A manager that joins hears
+   * from its leader before it has that node's record, so an event without a name waits for `namesChanged`.
+   */
   leaderChanged(event: LeaderEvent): void {
+    const { leader, name, term } = event
+    this.#unnamed = leader !== undefined && name === undefined ? { leader, term } : undefined
+    if (this.#unnamed !== undefined) {
+      this.#present = undefined
+      return
+    }
     const wasLost = this.#isLeaderLost
     this.#isLeaderLost = event.leader === undefined
     if (!(wasLost && this.#isLeaderLost)) this.notify('leader', event)
+  }
+
+  namesChanged(nameOf: (node: string) => string | undefined): void {
+    if (this.#unnamed !== undefined) this.leaderChanged({ ...this.#unnamed, name: nameOf(this.#unnamed.leader) })
   }
 
   /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */

@@ -70,6 +70,7 @@ export interface ManagerPartDeps {
   /** Second clusters, and clones of this manager, that were found at the join addresses. */
   readonly duplicates: NonNullable<ManagerOptions['duplicates']>
   leaderChanged(leader: string | undefined, term: number): void
+  tablesChanged(): void
   /** Called if the leader knows this node although this manager sees no leader. */
   onLeaderUnseen(): void
   readonly requestDial: DialRequester
@@ -156,7 +157,7 @@ export class ManagerPart {
 
   /** Starts taking part in Raft. `usable` resolves once a leader is known. */
   start(): void {
-    const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#deps
+    const { gossip, startupWatch, own, learn, levelIs, leaderChanged, tablesChanged } = this.#deps
     const { manager } = this
     this.#detachMachines = this.#deps.machines.attach({
       store: manager.store,
@@ -168,6 +169,7 @@ export class ManagerPart {
     own.credentials.keyDesk = manager.keyLinks
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
     manager.observeLeader(leaderChanged)
+    manager.store.onChange(tablesChanged)
     // A failed manager stops the whole peer. The others can elect a leader, and the operator sees the error.
     void manager.failed.then((error) => startupWatch.fail(error))
     manager.store.onChange((changes) => {

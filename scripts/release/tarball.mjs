@@ -14,8 +14,10 @@ until grep -qs 'runs here' a.log; do kill -0 $a; sleep 0.2; done
 join=$(grep -o 'skein://.*' a.log)
 node cluster.mjs b "$join" > b.log & b=$!
 node cluster.mjs c "$join" > c.log & c=$!
-until grep -qs 'a leads' b.log && grep -qs 'a leads' c.log; do kill -0 $b; kill -0 $c; sleep 0.2; done
-cat b.log c.log`
+until grep -qs ' leads' b.log && grep -qs ' leads' c.log; do kill -0 $b; kill -0 $c; sleep 0.2; done
+cat b.log c.log
+grep -q '^a leads' b.log
+grep -q '^a leads' c.log`
 
 /** Resolves to the project's directory. */
 export async function installInEmptyProject(tarball) {

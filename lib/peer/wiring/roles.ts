@@ -22,7 +22,6 @@ import { HealthMeter } from '../host/health-meter.js'
 import { platformReader } from '../host/platform.js'
 import { freeDiskBytes } from '../host/system-info.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
-import { labelIn } from '../membership/member-meta.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
 import { blobStoreCaller } from '../rpc/blob-store-calls.js'
@@ -75,9 +74,9 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
         duplicates: () => peer.duplicates.found,
         leaderChanged: (leader, term) => {
           holders.leadsIn(leader === peer.id ? term : undefined)
-          const name = leader && (peer.nameOf(leader) ?? labelIn(membership.view(leader)?.meta).name ?? leader)
-          events.leaderChanged({ leader, name, term })
+          events.leaderChanged({ leader, name: leader && peer.nameOf(leader), term })
         },
+        tablesChanged: () => events.namesChanged((node) => peer.nameOf(node)),
         onLeaderUnseen: () => peer.keyWork?.renew(),
         ingress: () => requireStarted(peer.ingress, 'ingress'),
         bulk: peer.bulk,
