@@ -95,6 +95,8 @@ export const capabilities = {
 
   /** Votes that follow the running managers, and forgetting managers that stay away. */
   movingVotes: 11,
+  /** A follower's term in the reads that it forwards. */
+  readWitnesses: 11,
   /** Reports of work that outlasts its abort, and `duties.release`. */
   overrunClaims: 11,
   /** Locks with several holders. */

@@ -123,8 +123,8 @@ export interface PeerOptions extends ThreadOptions {
   /** Stops the peer when aborted. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Milliseconds per raft tick (default 100, 10..1,000) and ticks without a leader before an election (default 10, 3..100).
-   * A dead leader is noticed in about 1.5 × electionTicks × tickMs.
+   * Milliseconds per Raft tick (10..1,000), and ticks without a leader before an election (3..100). An unresponsive leader is
+   * replaced after about electionTicks × tickMs. Default: 20 ticks of 50 ms. If you set only one, the other is 100 ms or 10 ticks.
    */
   readonly timing?: { readonly tickMs?: number | undefined; readonly electionTicks?: number | undefined } | undefined
 }
@@ -345,8 +345,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     dashboard: options.dashboard,
     monitoring: options.monitoring,
     signal: options.signal,
-    tickMs: options.timing?.tickMs ?? 100,
-    electionTicks: options.timing?.electionTicks ?? 10,
+    ...resolveTiming(options.timing),
   })
 }
 
@@ -421,4 +420,10 @@ export async function resolveJoinOption(
   if (isRestart) return undefined
   const message = 'join: its function did not return a non-empty string; leave the option out to bootstrap a cluster'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'join' })
+}
+
+/** Short ticks start an election soon after the timeout has passed. */
+function resolveTiming({ tickMs, electionTicks }: PeerOptions['timing'] = {}): { tickMs: number; electionTicks: number } {
+  if (tickMs === undefined && electionTicks === undefined) return { tickMs: 50, electionTicks: 20 }
+  return { tickMs: tickMs ?? 100, electionTicks: electionTicks ?? 10 }
 }

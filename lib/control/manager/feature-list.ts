@@ -20,7 +20,6 @@ export interface FeatureDeps
     Pick<ManagerOptions, 'cluster' | 'dial' | 'duplicates' | 'membership' | 'pool' | 'random' | 'storage'> {
   readonly raft: RaftRunner
   readonly writer: CommandWriter
-  readonly electionMs: number
   readonly memory: ManagersMemory
   /** Exists only once all features are built. */
   control(): ControlServer

@@ -99,9 +99,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly #failed: PromiseWithResolvers<unknown> = Promise.withResolvers<unknown>()
   #managersCache: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
   #unsubscribes: (() => void)[] = []
-  #stopWatchingNodes: () => void = () => undefined
-  /** Called late in `stop`, because the leader removes this manager as a voter only if it knows that it is stopping. */
-  #stopPublishingVote: () => void = () => undefined
+  /** Called late in `stop`. A manager that gives up its vote still needs its links, and must tell the leader that it is stopping. */
+  #lateUnsubscribes: (() => void)[] = []
 
   private constructor(options: ManagerOptions, { store, raft, links }: StoreReplica, featuresOf: FeaturesOf<Offers>) {
     this.#options = options
@@ -170,11 +169,15 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   start(): void {
     this.#mesh.learn()
     for (const { raftId, id } of this.#founding?.members ?? []) this.links.learn(raftId, id)
-    this.#stopWatchingNodes = this.store.onChange((changes) => {
-      // No changes at all means that a snapshot replaced everything.
-      if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
-    })
-    this.#stopPublishingVote = this.vote.start()
+    this.#lateUnsubscribes.push(
+      this.store.onChange((changes) => {
+        // No changes at all means that a snapshot replaced everything.
+        if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
+      }),
+      this.vote.start(),
+      this.raft.observe(() => this.control.forwarder.leaderMayHaveChanged()),
+      this.#options.pool.observe(() => this.control.forwarder.leaderMayHaveChanged()),
+    )
     this.#unsubscribes.push(
       this.store.onChange((changes) => {
         for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
@@ -234,11 +237,11 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     await this.#endLeadership()
     if (next === 'never') await leaveForGood(this.#deps)
     else await (this.#hasFailed || !this.vote.hasResigned ? handOver : giveUpVote)(this.#deps)
-    this.#stopPublishingVote()
-    this.#stopWatchingNodes()
+    for (const unsubscribe of this.#lateUnsubscribes.splice(0)) unsubscribe()
     this.keyLinks.stop()
     this.#mesh.stop()
     this.#isStopped = true
+    this.control.forwarder.leaderMayHaveChanged()
     this.#quorumLoss.stop()
     await this.raft.stop()
     await this.store.close()
@@ -520,7 +523,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       isStopped: () => this.#isStopped,
       leaderNode: () => this.leaderNode(),
       leaderChange: (waitMs, signal) => this.waitForChange(waitMs, signal),
-      linearizable: (deadlineMs) => this.raft.read({ deadlineMs }).catch(rethrowAsStop),
+      linearizable: (deadlineMs, witness) =>
+        witness !== undefined && raft.isConfirmedBy(witness) ? Promise.resolve() : raft.read({ deadlineMs }).catch(rethrowAsStop),
       invite: (role) => this.invite(role),
       managerAddresses: () => addressesFor(this.managers(), o.node),
       rotateToken: (role, request) => this.#join.rotateToken(role, request),

@@ -60,10 +60,10 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
     return new TermCache(makeId(deps.random))
   }
   return {
-    'cache.batch': async (batch, { namespace, deadlineMs }) => {
+    'cache.batch': async (batch, { namespace, deadlineMs, witness }) => {
       const term = deps.term()
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
-      await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))
+      await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs), witness)
       if (batch.ops.some(isScan)) await awaitScanTick()
       if (term.aborted || !deps.leading()) throw deps.notLeader()
       const owner =

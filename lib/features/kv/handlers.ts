@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
+import { askLeader } from '../../control/manager/api/follower-reads.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { ownCopy, pageOf, presentKey } from '../../control/manager/api/present/present.js'
 import { type CommandWriter, submissionOf } from '../../control/manager/api/writer.js'
@@ -32,6 +33,13 @@ const overdueMs = 1_000
 export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof typeof kvMethods> {
   const unlessOverdue = (found: KeyValue | undefined): KeyValue | undefined =>
     found?.expiresAtMs !== undefined && found.expiresAtMs + overdueMs < store.time.peek() ? undefined : found
+  const liveKey = (key: string, { namespace, onFollower }: CallContext): KeyValue | undefined => {
+    const stored = store.view().key(key, namespace)
+    if (onFollower === undefined || stored?.expiresAtMs === undefined) return unlessOverdue(stored)
+    // Only the leader's clock expires keys. A follower's estimate of it may lag, but by less than `overdueMs`.
+    if (!onFollower.knowsLeaderTime || stored.expiresAtMs <= store.time.peek()) throw askLeader
+    return stored
+  }
   function* withoutOverdue(keys: Iterable<KeyValue>): Generator<KeyValue> {
     for (const each of keys) if (unlessOverdue(each) !== undefined) yield each
   }
@@ -45,14 +53,13 @@ export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof 
     throw invalidOption('requestId', `${op.op}: this requestId belongs to a different call; use a new id`, context.requestId)
   }
   return {
-    'kv.get': async ({ key, stale }, { namespace }) => {
-      const stored = store.view().key(key, namespace)
+    'kv.get': async ({ key, stale }, context) => {
       // A stale read ignores expiry, because this manager may have missed a renewal of the key.
-      const found = stale ? stored : unlessOverdue(stored)
+      const found = stale ? store.view().key(key, context.namespace) : liveKey(key, context)
       return found === undefined ? null : presentKey(found)
     },
-    'kv.read': async ({ key }, { namespace }) => {
-      const { value, version: keyVersion = 'absent', expiresAtMs } = unlessOverdue(store.view().key(key, namespace)) ?? {}
+    'kv.read': async ({ key }, context) => {
+      const { value, version: keyVersion = 'absent', expiresAtMs } = liveKey(key, context) ?? {}
       return {
         value: value && ownCopy(value),
         version: store.view().version,

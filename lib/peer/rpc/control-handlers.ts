@@ -51,7 +51,7 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
   return async (value, context) => {
     const { identity, link } = context
     const envelope = readParameters(callEnvelopeSchema, value)
-    const { params, requestId, deadlineMs, forwarded, namespace, deploy } = envelope
+    const { params, requestId, deadlineMs, forwarded, namespace, deploy, witness } = envelope
     const own = manager()
     const signal = isBrief && own?.leading ? undefined : context.signal
     const head = {
@@ -61,6 +61,7 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
       principal: principalOf(identity, link.remote, envelope, keyOf(identity, manager())),
       ...(signal && { signal }),
       ...(deploy && { deploy }),
+      ...(witness && forwarded && identity.role === 'manager' && { witness }),
     }
     const response = await gate.call(forwarded ? 'forwarded' : 'link', method, params, head)
     if (token === undefined || identity.role !== 'operator' || own === undefined) return response

@@ -70,6 +70,8 @@ export interface CallHead extends StreamHead {
   readonly deploy?: DeployFence | StackWrite | undefined
   /** Asks that the call counts as this node's, even on a manager, whose calls otherwise count as an operator's. */
   readonly by?: string
+  /** The Raft id and term of the follower that forwarded a read. They can save the leader a round of heartbeats. */
+  readonly witness?: { readonly id: number; readonly term: number } | undefined
 }
 
 /**

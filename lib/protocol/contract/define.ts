@@ -79,6 +79,8 @@ interface Read<Params, Result> {
     | 'always'
     | ([Result] extends [readonly unknown[]] ? never : [Result] extends [object] ? 'marked' : never)
     | (Params extends { readonly stale: boolean } ? 'ifAsked' : never)
+  /** A follower that is up to date answers it from its own tables. Its handler may then throw `askLeader`. */
+  readonly isOnFollowers?: true
   /** The response may be long, so the leader serves one such read in each turn of the event loop. */
   readonly isList?: true
   /** The cluster's admin may also ask about a removed namespace, as long as the audit trail has an entry of it. */
@@ -98,6 +100,8 @@ interface Write<Params> {
   readonly stale?: never
   /** The leader proposes the write to Raft at once. Cancelling could not undo that, so no AbortSignal is created for the call. */
   readonly isBrief?: true
+  /** It changes only the leader's memory. Its handler confirms the leadership as for a read, so it is forwarded with a witness. */
+  readonly isInLeaderMemory?: true
   /** The leader does not recognise a repeat, so only the caller may retry an attempt whose outcome is unknown. */
   readonly isSentOnce?: true
   /** Its parameters are those of a put, and the caller's `PutBatcher` may send several in one call. */

@@ -35,6 +35,7 @@ export const callEnvelopeSchema = v.object({
   deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
   /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
   forwarded: v.boolean(),
+  witness: v.optional(v.object({ id: count, term: count })),
   namespace,
   /**
    * Marks a write that belongs to a stack's deploy or removal. `place` orders concurrent deploys, so that an earlier one cannot
@@ -67,7 +68,7 @@ type Hop = 'direct' | 'forwarded'
 
 export function callEnvelope(
   params: unknown,
-  { requestId, deadlineMs, by, principal, namespace, deploy }: CallHead,
+  { requestId, deadlineMs, by, principal, namespace, deploy, witness }: CallHead,
   hop: Hop,
 ): object {
   const node = principal?.node ?? by
@@ -78,6 +79,7 @@ export function callEnvelope(
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { by: node }),
     ...(deploy && { deploy }),
+    ...(witness && hop === 'forwarded' && { witness }),
     ...principalFields(principal),
     ...(namespace !== undefined && { namespace }),
   }

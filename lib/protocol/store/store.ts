@@ -98,6 +98,7 @@ export class Store implements AsyncDisposable {
   readonly #closed = Promise.withResolvers<undefined>()
   #tables = new Tables()
   #run: OpenPutRun | undefined
+  #commandTerm = 0
   #isEvicting = false
   #isRestoring = false
   #reloading: PromiseWithResolvers<undefined> | undefined
@@ -125,6 +126,11 @@ export class Store implements AsyncDisposable {
   /** Raft index of the last applied entry. */
   get appliedIndex(): number {
     return this.#tables.version
+  }
+
+  /** The Raft term of the last command that this process has applied. `time` has seen the clock of that term's leader. */
+  get commandTerm(): number {
+    return this.#commandTerm
   }
 
   /** An index that was applied before this process started. A log that ends before this index has lost entries. */
@@ -161,6 +167,7 @@ export class Store implements AsyncDisposable {
       return entry === 'next-put' ? strayPut : entry
     }
     this.time.advanceTo(entry.atMs)
+    this.#commandTerm = term
     if ('ops' in entry) return this.#collect(applyCommand(tables, entry, index, term))
     this.#run = new OpenPutRun(tables, entry, index)
     return this.#applyNextPut(this.#run, term)

@@ -5,6 +5,7 @@
 import { isConfChange } from './conf-change.js'
 import { type Message, makeMessage } from './messages.js'
 import type { Server } from './server.js'
+import type { RaftId } from './state.js'
 
 /**
  * - `pre-election`: tests whether this peer would win, without changing term or vote (thesis §9.6).
@@ -18,6 +19,11 @@ const TRANSFER_CONTEXT: Uint8Array = new TextEncoder().encode('CampaignTransfer'
 /** True for a vote request that is part of a leadership transfer. */
 export function isTransferVote(m: Message): boolean {
   return m.context?.length === TRANSFER_CONTEXT.length && m.context.every((byte, at) => byte === TRANSFER_CONTEXT[at])
+}
+
+/** A voter's turn to replace a lost leader, counted from 0. Undefined for a peer that does not vote. */
+export function successorRank(voters: readonly RaftId[], lost: RaftId, self: RaftId): number | undefined {
+  return voters.includes(self) ? voters.filter((voter) => voter !== lost && voter < self).length : undefined
 }
 
 /** Starts an election, if this peer may. The name is etcd's, after `MsgHup`. */

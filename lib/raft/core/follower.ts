@@ -31,8 +31,11 @@ export function stepFollower(raft: Server, m: Message): void {
       handleSnapshot(raft, m)
       return
     case 'MsgTransferLeader':
-    case 'MsgReadIndex':
       if (raft.lead !== NONE) raft.forward(m, raft.lead)
+      return
+    case 'MsgReadIndex':
+      // A follower is the witness of its own reads only.
+      if (raft.lead !== NONE) raft.forward(m.from === raft.id ? { ...m, index: raft.term } : m, raft.lead)
       return
     case 'MsgForgetLeader':
       // With lease reads the old leader counts on us not to vote for another.

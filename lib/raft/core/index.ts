@@ -26,7 +26,7 @@ export { isLocalType, type Message, type MessageFields, type MessageType, makeMe
 export { type RaftOptions, resolveRaftOptions } from './options.js'
 export type { ProgressState } from './progress.js'
 export { RawNode } from './raw-node.js'
-export { beatOf } from './reads.js'
+export { beatOf, type ReadWitness } from './reads.js'
 export type { Ready } from './ready.js'
 export {
   APPEND_THREAD,

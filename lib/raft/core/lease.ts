@@ -70,8 +70,7 @@ export class Lease {
   /** True if no other leader can have been elected until now. */
   holds(self: RaftId, voters: JointConfig, now: Moment): boolean {
     if (this.#isGivenAway) return false
-    // Reuses the commit calculation as a majority test, with 1 for a valid promise and 0 for none.
-    return voters.committedIndex({ ackedIndex: (id) => (id === self || this.#hasValidPromise(id, now) ? 1 : 0) }) >= 1
+    return voters.isQuorum((id) => id === self || this.#hasValidPromise(id, now))
   }
 
   #hasValidPromise(id: RaftId, now: Moment): boolean {

@@ -77,6 +77,8 @@ export interface RaftOptions {
   readonly electionsAsInEtcd?: boolean | undefined
   /** A sole voter commits an entry once a learner that keeps up has stored it too. Default false. @internal */
   readonly waitsForStandby?: boolean | undefined
+  /** The followers of a silent leader campaign in the order of their ids, not after a random wait. Default false. @internal */
+  readonly ranksTimeouts?: boolean | undefined
   /** Uniform in [0, 1): spreads election timeouts. Default: a generator seeded with the id. */
   readonly random?: Random | undefined
 }
@@ -115,6 +117,7 @@ export function resolveRaftOptions(options: RaftOptions): ResolvedRaftOptions {
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
     electionsAsInEtcd: options.electionsAsInEtcd ?? false,
     waitsForStandby: options.waitsForStandby ?? false,
+    ranksTimeouts: options.ranksTimeouts ?? false,
     random: options.random ?? seededRandom(options.id),
   }
   warnOfUnknownOptions('RawNode', options, Object.keys(resolved) as (keyof RaftOptions)[], {
@@ -157,6 +160,7 @@ const flags = [
   'stepDownOnRemoval',
   'electionsAsInEtcd',
   'waitsForStandby',
+  'ranksTimeouts',
 ] as const
 
 function checkInteger(options: ResolvedRaftOptions, name: keyof RaftOptions, from: number, to: number): void {

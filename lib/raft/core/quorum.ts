@@ -85,6 +85,11 @@ export class JointConfig {
     return Math.min(this.incoming.committedIndex(acknowledged), this.outgoing.committedIndex(acknowledged))
   }
 
+  /** True if the voters that pass the test are a majority of both halves. */
+  isQuorum(passes: (id: RaftId) => boolean): boolean {
+    return this.committedIndex({ ackedIndex: (id) => (passes(id) ? 1 : 0) }) >= 1
+  }
+
   voteResult(votes: ReadonlyMap<RaftId, boolean>): VoteResult {
     const incoming = this.incoming.voteResult(votes)
     const outgoing = this.outgoing.voteResult(votes)

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import { randomBelow } from '../../base/random.js'
-import { hup, isTransferVote } from './campaign.js'
+import { hup, isTransferVote, successorRank } from './campaign.js'
 import { stepCandidate } from './candidate.js'
 import { entriesSizeBytes, payloadSizeBytes } from './entries.js'
 import { stepFollower } from './follower.js'
@@ -21,6 +21,9 @@ import type { Server } from './server.js'
 import { StandbyWait } from './standby-wait.js'
 import { type HardState, NONE, type RaftId, type RaftState, type ReadState, type SoftState } from './state.js'
 import { abortTransfer } from './transfer.js'
+
+/** The ticks of two followers can be one apart, and the second tick is for the election. */
+const ticksPerTurn = 2
 
 /**
  * The state of one peer and the rules that hold in every role: terms, votes, timeouts (thesis §3.3–§3.6).
@@ -124,9 +127,19 @@ export class Raft implements Server {
   }
 
   #tickElection(): void {
-    if (!this.promotable || this.electionElapsed < this.randomizedElectionTimeout) return
+    if (!this.promotable || this.electionElapsed < this.#electionTimeout()) return
     this.electionElapsed = 0
     this.stepLocal('MsgHup')
+  }
+
+  /**
+   * The followers of a silent leader began their timeouts together, so they can take turns without a random wait. The first waits
+   * one tick longer than the others refuse to vote. If an election fails, the leader is unknown, and the waits are random.
+   */
+  #electionTimeout(): number {
+    const { ranksTimeouts, electionTick } = this.options
+    const rank = ranksTimeouts && this.lead !== NONE ? successorRank(this.tracker.conf.voters, this.lead, this.id) : undefined
+    return rank === undefined ? this.randomizedElectionTimeout : electionTick + 1 + ticksPerTurn * rank
   }
 
   #tickLeader(ticks: number): void {

@@ -17,6 +17,7 @@ import {
 } from './messages.js'
 import { type RaftOptions, resolveRaftOptions } from './options.js'
 import { Raft } from './raft.js'
+import { type ReadWitness, witnessedIndex } from './reads.js'
 import type { Ready } from './ready.js'
 import { applyConfChange } from './reconfigure.js'
 import {
@@ -192,6 +193,11 @@ export class RawNode {
     const { raft } = this
     if (raft.state !== 'StateLeader' || raft.options.votePromise === 0 || !raft.committedInCurrentTerm()) return undefined
     return raft.lease.holds(raft.id, raft.tracker.voters, now) ? raft.log.committed : undefined
+  }
+
+  /** The index at which a leader may read at once, because it forms a quorum with the witness. @internal */
+  witnessedIndex(witness: ReadWitness): number | undefined {
+    return witnessedIndex(this.raft, witness)
   }
 
   /** A message to `id` could not be sent. */

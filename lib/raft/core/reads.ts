@@ -2,11 +2,19 @@
  * Linearizable reads on the Raft leader, by the ReadIndex method (Ongaro 2014 §6.4). The leader notes its commit index, confirms
  * with a round of heartbeats that it still leads, and returns that index. The requester may read once it has applied the index. A
  * "position" numbers the waiting reads; heartbeats carry the latest one, and responses echo it.
+ *
+ * A follower sends its own term as the `index` of its request. That often saves the round; see `witnessedIndex`.
  */
 import { type Message, makeMessage } from './messages.js'
 import { broadcastHeartbeat } from './replication.js'
 import type { Server } from './server.js'
 import { NONE, type RaftId } from './state.js'
+
+/** A member, and a term that it was in after a read began. @internal */
+export interface ReadWitness {
+  readonly id: RaftId
+  readonly term: number
+}
 
 /** Handles a local or forwarded read request on the leader. */
 export function requestRead(raft: Server, request: Message): void {
@@ -14,8 +22,23 @@ export function requestRead(raft: Server, request: Message): void {
     raft.reads.postpone(request)
     return
   }
+  const index = witnessedIndex(raft, { id: request.from, term: request.index })
+  if (index !== undefined) {
+    respond(raft, request, index)
+    return
+  }
   enqueue(raft, request)
   requestConfirmation(raft)
+}
+
+/**
+ * The index at which a leader may read without a round of heartbeats, or undefined. A witness in the leader's term proves as much
+ * as its response to a heartbeat: when the read began, it had voted for no later leader. If the two form a quorum, as they do
+ * among three voters, no later leader existed.
+ */
+export function witnessedIndex(raft: Server, witness: ReadWitness): number | undefined {
+  if (raft.state !== 'StateLeader' || witness.term !== raft.term || !raft.committedInCurrentTerm()) return undefined
+  return raft.tracker.voters.isQuorum((id) => id === raft.id || id === witness.id) ? raft.log.committed : undefined
 }
 
 /** Resumes the reads that waited for the first commit of the term. They share one heartbeat round. */

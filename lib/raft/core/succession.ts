@@ -3,6 +3,7 @@
  * `votePromise` is the option by which followers promise not to vote for a while, so that the leader can serve reads under a
  * lease.
  */
+import { successorRank } from './campaign.js'
 import type { RawNode } from './raw-node.js'
 import type { RaftId } from './state.js'
 
@@ -46,12 +47,8 @@ export class Succession {
     } else if (lead !== 0 && lead !== self) this.#deadLeader = undefined
     const isVacant = this.#node.basicStatus().lead === 0
     if (this.#deadLeader !== id || !isVacant || this.#scheduledInTerm !== undefined) return undefined
-    const rank = this.#node
-      .status()
-      .config.voters.filter((voter) => voter !== id)
-      .sort((a, b) => a - b)
-      .indexOf(self)
-    if (rank < 0) return undefined
+    const rank = successorRank(this.#node.status().config.voters, id, self)
+    if (rank === undefined) return undefined
     this.#scheduledInTerm = term
     return rank
   }

@@ -24,6 +24,7 @@ export function makeCore(options: ResolvedRunnerOptions, storage: MemoryStorage)
     votePromise: options.leaseReads ? votePromiseMs(options) : 0,
     numberedHeartbeats: true,
     preVote: true,
+    ranksTimeouts: true,
     stepDownOnRemoval: true,
     disableProposalForwarding: true,
     waitsForStandby: options.waitsForStandby,

@@ -413,6 +413,10 @@ export class RaftLoop {
     return this.options.electionTicks * this.options.tickMs
   }
 
+  get isRunning(): boolean {
+    return this.#phase === 'running'
+  }
+
   requireRunning(): void {
     if (this.#phase === 'opened')
       throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer has not started; call start() first', { what: 'raft' })

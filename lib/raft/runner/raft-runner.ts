@@ -6,7 +6,7 @@
 
 import createDebug from 'debug'
 import { SkeinBug } from '../../base/assert.js'
-import type { ConfChange, ConfState, RaftId } from '../core/index.js'
+import type { ConfChange, ConfState, RaftId, ReadWitness } from '../core/index.js'
 import { RaftDisk, type Repair, type WalContents } from '../wal/index.js'
 import { alignMachine, beginLog } from './disk/bootstrap.js'
 import { waitForTakeover } from './elections/takeover.js'
@@ -130,6 +130,27 @@ export class RaftRunner implements AsyncDisposable {
     checkRequestOptions('RaftRunner.readByLease', o)
     this.#loop.requireRunning()
     return await this.#loop.reader.readByLease(look, o)
+  }
+
+  /** Like `read`, for a follower that can ask the leader instead. False if it is behind, or the read fails. @internal */
+  async readUnlessBehind(deadlineMs: number): Promise<boolean> {
+    try {
+      this.#loop.requireRunning()
+      await this.#loop.reader.confirmedSoon(deadlineMs)
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /** What this member adds to a read that it passes to the leader. Call it after the read has begun. @internal */
+  witness(): ReadWitness {
+    return { id: this.#loop.options.id, term: this.#loop.node.basicStatus().term }
+  }
+
+  /** True if a read that came with this witness is linearizable now, without `read`. @internal */
+  isConfirmedBy(witness: ReadWitness): boolean {
+    return this.#loop.isRunning && this.#loop.reader.isConfirmedBy(witness)
   }
 
   /** An alias of `read`. */

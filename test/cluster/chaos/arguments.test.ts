@@ -16,6 +16,7 @@ t.test('invalid arguments to the chaos test are rejected with the name of the op
     ['--seed', ['--minutes', '1', '--history', 'h', '--seed', '-1']],
     ['--seed', ['--minutes', '1', '--history', 'h', '--seed', 'x']],
     ['--format', ['--minutes', '1', '--history', 'h', '--format', 'yaml']],
+    ['--managers', ['--minutes', '1', '--managers', '4']],
     ['--only', ['--minutes', '1', '--history', 'h', '--only', 'rain']],
     ['--nemesis', ['--minutes', '1', '--history', 'h', '--nemesis', 'x']],
   ]

@@ -1,16 +1,18 @@
 import { parseArgs } from 'node:util'
-import { type FaultName, faultNames } from './faults/index.js'
+import { defaultFaults, type FaultName, faultNames } from './faults/index.js'
 
-export const usage = `usage: npm run bench -- chaos --minutes N [--history FILE] [--seed S] [--only FAULT]... [--format text|json]
+export const usage = `usage: npm run bench -- chaos --minutes N [--history FILE] [--seed S] [--managers 3|5] [--only FAULT]... [--format text|json]
   --minutes N     minutes of fault periods and quiet periods, above 0 and at most 1440
   --history FILE  where every operation is kept, a line of JSON each; default dist/chaos-SEED.jsonl
   --seed S        a whole number from 0; the default is drawn and printed
-  --only FAULT    ${faultNames.join(', ')}; may be repeated; default all`
+  --managers N    3 or 5; default 5
+  --only FAULT    ${faultNames.join(', ')}; may be repeated; the default depends on --managers`
 
 export interface ChaosArguments {
   readonly minutes: number
   readonly historyFile: string
   readonly seed: number
+  readonly managers: 3 | 5
   readonly format: 'text' | 'json'
   readonly only: readonly FaultName[]
 }
@@ -18,7 +20,14 @@ export interface ChaosArguments {
 /** The command line of `npm run bench -- chaos`, or what is wrong with it. */
 export function readChaosArguments(args: readonly string[]): ChaosArguments | { readonly error: string } {
   const text = { type: 'string' } as const
-  const options = { minutes: text, history: text, seed: text, format: text, only: { ...text, multiple: true } } as const
+  const options = {
+    minutes: text,
+    history: text,
+    seed: text,
+    managers: text,
+    format: text,
+    only: { ...text, multiple: true },
+  } as const
   try {
     const { values } = parseArgs({ args: [...args], options })
     const minutes = Number(values.minutes ?? Number.NaN)
@@ -29,10 +38,12 @@ export function readChaosArguments(args: readonly string[]): ChaosArguments | { 
     if (historyFile === '') return { error: '--history: expected a file' }
     if (!Number.isSafeInteger(seed) || seed < 0) return { error: `--seed: expected a whole number from 0, got ${values.seed}` }
     if (format !== 'text' && format !== 'json') return { error: `--format: expected text or json, got ${format}` }
-    const only = faultNames.filter((name) => values.only === undefined || values.only.includes(name))
+    const managers = Number(values.managers ?? 5)
+    if (managers !== 3 && managers !== 5) return { error: `--managers: expected 3 or 5, got ${values.managers}` }
+    const only = faultNames.filter((name) => (values.only ?? defaultFaults[managers]).includes(name))
     const unknown = values.only?.find((name) => !faultNames.some((known) => known === name))
     if (unknown !== undefined) return { error: `--only: expected one of ${faultNames.join(', ')}, got ${unknown}` }
-    return { minutes, historyFile, seed, format, only }
+    return { minutes, historyFile, seed, managers, format, only }
   } catch (error) {
     return { error: error instanceof Error ? error.message : String(error) }
   }

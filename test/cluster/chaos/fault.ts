@@ -56,6 +56,7 @@ export function defineFault<Plan>({ needs, restMs = 2_500, plan, make }: Definit
   }
 }
 
+/** The most machines of a run. Plans may name machines that a smaller run lacks. */
 export const machinesCount = 5
 
 /** Selects victims: the first `count` running machines in `order`, with the leader first if `isLeader`. */

@@ -179,14 +179,14 @@ export class Machines {
     return machine.ready
   }
 
-  /** Simulates a crash. Resolves when the process has exited. */
-  async kill(machine: Machine): Promise<void> {
+  /** Simulates a crash, or with SIGTERM asks for a clean stop. Resolves when the process has exited. */
+  async kill(machine: Machine, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     const child = machine.process
     if (child === undefined) return
     machine.process = undefined
     machine.state = 'off'
     const gone = once(child, 'exit')
-    child.kill('SIGKILL')
+    child.kill(signal)
     await gone
   }
 

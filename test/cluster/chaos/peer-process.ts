@@ -30,9 +30,10 @@ createInterface({ input: process.stdin }).on('line', async (line) => {
 process.stdin.unref()
 if (limits !== undefined) watchOwnTables(JSON.parse(limits) as LogLimits, () => send({ restored: true }))
 const peer = await createPeer(JSON.parse(options) as PeerOptions)
+process.once('SIGTERM', () => void peer.stop())
 // Only the first manager's join string is needed. The call may fail after a restart into a broken cluster.
 const invite = await peer.invite('manager', { deadlineMs: 1_000 }).catch(() => undefined)
 send({ address: peer.address, invite })
 const error = await peer.ended
-console.error(error)
-process.exitCode = 1
+if (error !== undefined) console.error(error)
+process.exitCode = error === undefined ? 0 : 1

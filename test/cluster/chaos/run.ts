@@ -12,7 +12,7 @@ import { checkHistory, formatHistory, type Operation } from '../../../lib/lab/si
 import { type Availability, availabilityOf, type Period } from './availability.js'
 import { Disks, diskSkipReason } from './disk.js'
 import { type FaultDeps, machinesCount, type Need } from './fault.js'
-import { type FaultName, faultNames, faults } from './faults/index.js'
+import { defaultFaults, type FaultName, faultNames, faults } from './faults/index.js'
 import { type Machine, Machines } from './machines.js'
 import { Managers } from './managers.js'
 import { loopback, namespaceSkipReason, openNamespaces } from './network.js'
@@ -30,7 +30,9 @@ export interface ChaosOptions {
   readonly durationMs: number
   /** Where the history is written, a line of JSON per operation, as it is recorded. */
   readonly historyFile: string
-  /** Kinds of fault to inject. Default: all that this host supports. */
+  /** Default 5. Among three, the leader and one follower form a quorum, which shortens reads. */
+  readonly managers?: 3 | 5
+  /** Kinds of fault to inject. Default: those of `defaultFaults` that this host supports. */
   readonly only?: readonly FaultName[]
   /** Receives one line per event. */
   readonly print?: (message: string) => void
@@ -52,12 +54,19 @@ export function missingPrerequisites(): Readonly<Record<Need, string | undefined
 }
 
 /**
- * Runs five manager processes, each with two clients. Periods with all faults at once alternate with quiet periods, in which the
+ * Runs manager processes, each with two clients. Periods with all faults at once alternate with quiet periods, in which the
  * cluster must recover. Then compares the managers' tables and checks the history. The seed fixes the faults but not process and
  * disk timing, so runs with the same seed are only similar.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
-  const { seed, durationMs, historyFile, only = faultNames, print = () => undefined } = options
+  const {
+    seed,
+    durationMs,
+    historyFile,
+    managers = machinesCount,
+    only = defaultFaults[managers],
+    print = () => undefined,
+  } = options
   const reasons = missingPrerequisites()
   const skipped = only.flatMap((fault) => {
     const { needs } = faults[fault]
@@ -69,8 +78,8 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const file = createWriteStream(historyFile)
   await once(file, 'open')
   const machines = await Machines.open(
-    machinesCount,
-    async () => (reasons.network === undefined ? await openNamespaces(machinesCount) : loopback),
+    managers,
+    async () => (reasons.network === undefined ? await openNamespaces(managers) : loopback),
     {
       peer: { timing: { tickMs: 50, electionTicks: 10 } },
       log,
@@ -244,7 +253,7 @@ class Run {
       const reported = await Promise.all(machines.all.map(async (each) => [each.name, await machines.tables(each)] as const))
       const tables = new Map(reported.flatMap(([name, own]): [string, OwnTables][] => (own === undefined ? [] : [[name, own]])))
       const indexes = [...tables.values()].map(({ appliedIndex }) => appliedIndex)
-      if (tables.size === machinesCount && new Set(indexes).size === 1) return differences(tables)
+      if (tables.size === this.#parts.machines.all.length && new Set(indexes).size === 1) return differences(tables)
       if (performance.now() > endMs) return [`the managers did not come to the same entry: ${indexes.join(', ')}`]
       await sleep(100)
     }

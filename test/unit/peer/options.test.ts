@@ -17,7 +17,12 @@ t.test('empty options give the defaults, and a node name derived from the host n
     drivers.map((driver) => driver.name),
     ['process', 'inline'],
   )
-  t.match(rest, { tickMs: 100, electionTicks: 10, availability: 'active', labels: {}, dir: undefined, join: undefined })
+  t.match(rest, { tickMs: 50, electionTicks: 20, availability: 'active', labels: {}, dir: undefined, join: undefined })
+})
+
+t.test('one timing option alone scales an election timeout of one second', async (t) => {
+  t.match(resolve({ timing: { tickMs: 300 } }), { tickMs: 300, electionTicks: 10 })
+  t.match(resolve({ timing: { electionTicks: 30 } }), { tickMs: 100, electionTicks: 30 })
 })
 
 /** Columns: a description, the option that the error must name, and the options passed. */

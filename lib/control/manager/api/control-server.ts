@@ -3,7 +3,6 @@
  * the leader, retries them across leader changes, and applies namespace scoping, auditing and redaction. A method's traits
  * (`traitsOf`) declare whether it reads or writes, and whether a stale response is allowed.
  */
-import { AbortControllerPool } from '../../../base/async/cancellers.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
@@ -30,8 +29,10 @@ import { findNamespace } from '../../../protocol/store/resources/namespace/queri
 import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import type { ControlDeps } from './deps.js'
+import { askLeader, FollowerReads } from './follower-reads.js'
+import { Forwarder } from './forwarder.js'
 import { coreHandlers, type FeatureHandlers } from './handler-table.js'
-import type { CallContext, Handlers, StreamContext } from './handlers.js'
+import type { CallContext, FollowerRead, Handlers, StreamContext } from './handlers.js'
 import { redactionOf } from './redact.js'
 import { requestIdIn, visibilityOf } from './visibility.js'
 import { whileLed } from './while-led.js'
@@ -44,19 +45,22 @@ const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { 
 
 /**
  * Routes the calls that have passed the API gate, according to their declarations. The leader runs the handler, and a follower
- * forwards to the leader. Without a quorum, some reads are answered from the local tables and marked stale. Other calls then
+ * forwards to the leader, except for reads of keys. Without a quorum, some reads are answered from the local tables and marked stale. Other calls then
  * fail with ERR_SKEIN_NO_QUORUM after a few election timeouts.
  */
 export class ControlServer implements ControlCaller {
   readonly audit: Auditor
+  readonly forwarder: Forwarder
   readonly #deps: ControlDeps
   readonly #handlers: Handlers<AnyMethod>
-  readonly #cancellers = new AbortControllerPool()
+  readonly #followerReads: FollowerReads
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
 
   constructor(deps: ControlDeps, ofFeatures: FeatureHandlers) {
     this.#deps = deps
+    this.forwarder = new Forwarder(deps)
+    this.#followerReads = new FollowerReads(deps)
     // A follower with a stalled disk applies no entries, so its watches would deliver nothing. Treat that like having no leader.
     const isLed = (): boolean => deps.leaderNode() !== undefined && (deps.leading() || !isStalled(deps.load(deps.node)))
     this.#absence = new LeaderAbsence(deps.clock, deps.leaderWaitMs, isLed)
@@ -96,7 +100,8 @@ export class ControlServer implements ControlCaller {
     let requestedAtMs = 0
     const attempt = () => {
       requestedAtMs = clock.now()
-      return this.#route(method, params, { ...head, deadlineMs: Math.max(1, endMs - requestedAtMs) })
+      const rest = { ...head, deadlineMs: Math.max(1, endMs - requestedAtMs) }
+      return this.#mayReadHere(method) ? this.#readHere(method, params, rest) : this.#route(method, params, rest)
     }
     checkActive()
     return retry(attempt, async (error) => {
@@ -128,7 +133,25 @@ export class ControlServer implements ControlCaller {
     if (this.#deps.leading()) return this.carryOut(method, params, head)
     const leader = this.#deps.leaderNode()
     if (leader === undefined || leader === this.#deps.node) throw noLeader
-    return this.#forwardCall(leader, method, params, head)
+    return this.forwarder.call(leader, method, params, head)
+  }
+
+  #mayReadHere(method: UnaryMethod): boolean {
+    if (!('isOnFollowers' in traitsOf(method))) return false
+    const leader = this.#deps.leaderNode()
+    return leader !== undefined && leader !== this.#deps.node && this.#followerReads.areWorthTrying
+  }
+
+  async #readHere<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
+    const { clock } = this.#deps
+    const endMs = clock.now() + head.deadlineMs
+    const onFollower = await this.#followerReads.confirm(method, head)
+    try {
+      if (onFollower !== undefined) return await this.#handle(method, params, head, onFollower)
+    } catch (error) {
+      if (error !== askLeader) throw error
+    }
+    return await this.#route(method, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
   }
 
   /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
@@ -138,34 +161,6 @@ export class ControlServer implements ControlCaller {
     const { node } = this.#deps.status()
     const message = `${method}: this peer stopped being a manager before the response arrived; it may have happened`
     return new SkeinError('ERR_SKEIN_LINK_LOST', message, { node }, { cause: lastError })
-  }
-
-  /**
-   * Forwards a call, and abandons it if the leader changes. The old leader may never respond, and the new leader can be asked
-   * with the same request id.
-   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
-   */
-  async #forwardCall<M extends UnaryMethod>(
-    leader: string,
-    method: M,
-    params: MethodParams<M>,
-    head: CallHead,
-  ): Promise<MethodResult<M>> {
-    const { clock, forward, leaderNode } = this.#deps
-    const deposed = this.#cancellers.lend(head.signal)
-    const cancel = clock.every(retryMs, () => {
-      if (leaderNode() !== leader) deposed.abort()
-    })
-    try {
-      return await forward(leader, method, params, { ...head, signal: deposed.signal })
-    } catch (error) {
-      if (!deposed.signal.aborted || head.signal?.aborted) throw error
-      const message = `node ${leader} is no longer the leader, and has not responded`
-      throw new SkeinError('ERR_SKEIN_LINK_LOST', message, { node: leader }, { cause: error })
-    } finally {
-      cancel()
-      deposed.release()
-    }
   }
 
   /** Executes a method on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
@@ -181,16 +176,21 @@ export class ControlServer implements ControlCaller {
     }
     const traits = traitsOf(method)
     if (traits.effect === 'read') {
-      await this.#deps.linearizable(Math.min(head.deadlineMs, this.#deps.leaderWaitMs))
+      await this.#deps.linearizable(Math.min(head.deadlineMs, this.#deps.leaderWaitMs), head.witness)
       if (traits.isList) await this.#awaitListTick()
     } else this.#requireQuorum(method)
     return await this.#handle(method, params, head)
   }
 
-  #handle<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
+  #handle<M extends UnaryMethod>(
+    method: M,
+    params: MethodParams<M>,
+    head: CallHead,
+    onFollower?: FollowerRead,
+  ): Promise<MethodResult<M>> {
     const { reloading } = this.#deps.store
     if (reloading !== undefined && traitsOf(method).stale !== 'always')
-      return reloading.then(() => this.#handle(method, params, head))
+      return reloading.then(() => this.#handle(method, params, head, onFollower))
     const unredacted = this.#handlers[method] as (params: MethodParams<M>, context: CallContext) => Promise<MethodResult<M>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
     const redact = this.#checkAccessKey(method, principal)
@@ -201,7 +201,7 @@ export class ControlServer implements ControlCaller {
     // Digests of the method and its target, by which the store rejects a request id that is reused for another call.
     const fingerprints = fingerprintsOf(method, params)
     // A literal that begins with a spread and adds keys gets a new hidden class each time on Node 20.
-    const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide, fingerprints })
+    const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide, fingerprints, onFollower })
     const handle = (own: CallContext) =>
       this.audit.before(method, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(method).stale === 'always') return handle(context)

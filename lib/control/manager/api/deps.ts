@@ -17,6 +17,7 @@ import type { Status } from '../../../protocol/contract/status.js'
 import type { Why } from '../../../protocol/contract/tasks.js'
 import type { SealedRecord } from '../../../protocol/store/backup-rule.js'
 import type { Store } from '../../../protocol/store/store.js'
+import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { QueuePosition } from '../../../scheduler/index.js'
 import type { DialSurvey } from '../dials/survey.js'
 import type { NodeEngines } from '../engines/engines.js'
@@ -51,7 +52,10 @@ export interface ControlDeps extends LiveClusterState {
   /** Resolves when the leader may have changed, or after `waitMs`. */
   leaderChange(waitMs: number, signal: AbortSignal | undefined): Promise<void>
   /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
-  linearizable(deadlineMs: number): Promise<void>
+  linearizable(deadlineMs: number, witness?: CallHead['witness']): Promise<void>
+  readonly raft: Pick<RaftRunner, 'readUnlessBehind' | 'witness'>
+  /** The election timeout. */
+  readonly electionMs: number
   /** Sends a call to another manager's control server. */
   forward<M extends UnaryMethod>(node: string, method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>>
   forwardStream<M extends StreamMethod>(

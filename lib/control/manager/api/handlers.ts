@@ -3,6 +3,7 @@
 import type { DeployFence, StackWrite } from '../../../model/stacks/release.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
 import type { AnyMethod, MethodParams, MethodResult, StreamMethod } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -27,6 +28,14 @@ export interface CallContext extends Visibility {
    * submitted.
    */
   readonly amend?: (ops: readonly Op[], requestId: string) => readonly Op[]
+  readonly witness?: CallHead['witness']
+  /** Set if a follower answers the read. */
+  readonly onFollower?: FollowerRead | undefined
+}
+
+export interface FollowerRead {
+  /** False until the follower has applied a command of the present leader. Its own clock may be far behind. */
+  readonly knowsLeaderTime: boolean
 }
 
 export interface StreamContext extends Visibility {

@@ -91,6 +91,7 @@ export const cacheMethods = {
     access: 'everybody',
     keyRole: 'coordinator',
     isBrief: true,
+    isInLeaderMemory: true,
     isSentOnce: true,
   }),
   'caches.status': defineMethod({

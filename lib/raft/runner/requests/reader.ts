@@ -1,4 +1,4 @@
-import type { Moment, RawNode, ReadState } from '../../core/index.js'
+import type { Moment, RawNode, ReadState, ReadWitness } from '../../core/index.js'
 import type { ResolvedRunnerOptions } from '../options.js'
 import type { QuorumStatus } from '../status.js'
 import type { Applier } from './applier.js'
@@ -41,6 +41,22 @@ export class ReadCoordinator {
   async confirmed(o: ConfirmOptions): Promise<void> {
     await this.#wait(this.#deadlineOf(o), o)
     this.confirmedCount++
+  }
+
+  /** Like `confirmed`, but rejects early if this peer is slow to apply what the leader has committed. */
+  async confirmedSoon(deadlineMs: number): Promise<void> {
+    const { atMs, atTick } = this.#deadlineOf({ deadlineMs })
+    // The first tick may come at once.
+    await this.#wait({ atMs, atTick, applyTicks: 2 }, {})
+    this.confirmedCount++
+  }
+
+  /** True if the state machine holds everything that was committed before the witness was asked for its term. */
+  isConfirmedBy(witness: ReadWitness): boolean {
+    const index = this.#node.witnessedIndex(witness)
+    if (index === undefined || index > this.#applier.appliedIndex) return false
+    this.confirmedCount++
+    return true
   }
 
   /** Calls `read` synchronously after a successful lease check, or else after a confirmation round. */

@@ -4,6 +4,8 @@ import type { ReadState } from '../../core/index.js'
 export interface ReadDeadline {
   readonly atMs: number
   readonly atTick: number
+  /** The read also expires once it has waited this many ticks for its index to be applied. */
+  readonly applyTicks?: number
 }
 
 interface Waiter {
@@ -11,6 +13,7 @@ interface Waiter {
   round: number
   /** Index to be applied; known once confirmed. */
   index: number | undefined
+  ticksWithIndex: number
   readonly deadline: ReadDeadline
   settle(error?: unknown): void
 }
@@ -42,6 +45,7 @@ export class PendingReads {
     const waiter: Waiter = {
       round: 0,
       index,
+      ticksWithIndex: 0,
       deadline,
       settle: (error) => {
         signal?.removeEventListener('abort', leave)
@@ -95,11 +99,12 @@ export class PendingReads {
     for (const waiter of done) waiter.settle()
   }
 
+  /** Call once for each tick. */
   expire(nowMs: number, tick: number, error: () => unknown): void {
-    this.#fail(
-      this.#waiting.filter(({ deadline }) => deadline.atMs <= nowMs && deadline.atTick <= tick),
-      error,
-    )
+    for (const waiter of this.#waiting) if (waiter.index !== undefined) waiter.ticksWithIndex++
+    const isExpired = ({ deadline, ticksWithIndex }: Waiter): boolean =>
+      (deadline.atMs <= nowMs && deadline.atTick <= tick) || ticksWithIndex === deadline.applyTicks
+    this.#fail(this.#waiting.filter(isExpired), error)
   }
 
   failAll(error: () => unknown): void {

@@ -158,7 +158,7 @@ function isAppend({ type }: Message): boolean {
   return type === 'MsgApp'
 }
 
-/** No reply to a client depends on an empty append. Reads carry the commit index in their own heartbeats. */
+/** No reply to a client waits for an empty append. A read that needs its commit index gets a response, which ends the hold. */
 function isEmptyAppend(message: Message): boolean {
   return isAppend(message) && message.entries.length === 0
 }

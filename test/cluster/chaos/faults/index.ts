@@ -7,6 +7,7 @@ import { loss } from './loss.js'
 import { partition } from './partition.js'
 import { powerCut } from './power-cut.js'
 import { stall } from './stall.js'
+import { stop } from './stop.js'
 
 /** The faults that the chaos test can inject, by name. All that the test host supports run concurrently. */
 export const faults = {
@@ -18,7 +19,17 @@ export const faults = {
   'full disk': fullDisk,
   'power cut': powerCut,
   exchange,
+  stop,
 } as const satisfies Readonly<Record<string, Fault>>
 
 export type FaultName = keyof typeof faults
 export const faultNames = Object.keys(faults) as readonly FaultName[]
+
+/**
+ * The default faults for each number of managers. Clean stops shrink three voters to one, so they are not mixed with the faults
+ * that destroy a manager's data.
+ */
+export const defaultFaults: Readonly<Record<3 | 5, readonly FaultName[]>> = {
+  3: ['pause', 'partition', 'loss', 'stop'],
+  5: faultNames.filter((name) => name !== 'stop'),
+}

@@ -24,7 +24,8 @@ export const partition = defineFault<Plan>({
     const forMs = random() < 0.6 ? between(random, 500, 5_000) : between(random, 5_000, 15_000)
     return { shape: pick(random, shapes) ?? 'alone', order, isLeader, forMs }
   },
-  async make({ shape, order, isLeader, forMs }, { machines, leader, print }, signal) {
+  async make({ shape, order: planned, isLeader, forMs }, { machines, leader, print }, signal) {
+    const order = planned.filter((number) => number < machines.all.length)
     const { cut } = machines.network
     if (cut === undefined) return false
     const first = isLeader ? (await leader())?.number : undefined

@@ -44,6 +44,7 @@ function follower(
     clock: { now: () => nowMs, every: () => () => undefined },
     leaderWaitMs,
     store: { view: () => ({ key: () => ({ value: Buffer.from('old'), version: 3 }) }) },
+    raft: { readUnlessBehind: async () => false },
     status: () => ({ node: 'm1', quorum: { voters: 3, reachable: 1 } }),
     node: 'm1',
     quorum: () => ({ voters: 3, reachable: 1 }),
@@ -119,7 +120,7 @@ t.test('a committed outcome settles every attempt of a write', async (t) => {
 
 t.test('a write to an unresponsive leader is retried on the next leader with the same request id', async (t) => {
   const clock = new ManualClock()
-  let leader = 'm2'
+  let leader: string | undefined = 'm2'
   const requests: string[] = []
   const deps = {
     clock,
@@ -137,12 +138,14 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
       return new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
     },
   }
-  const response = serverOf(deps).call('kv.put', put, { ...head, deadlineMs: 60_000 })
+  const server = serverOf(deps)
+  const response = server.call('kv.put', put, { ...head, deadlineMs: 60_000 })
+  for (leader of [undefined, 'm2']) server.forwarder.leaderMayHaveChanged()
   clock.advance(1_000)
+  await new Promise(setImmediate)
   t.same(requests, ['m2 r-1'], 'the call waits while the leader is unchanged')
-  leader = 'm3'
-  clock.advance(1_000)
-  t.equal(await response, 7)
+  for (leader of [undefined, 'm3']) server.forwarder.leaderMayHaveChanged()
+  t.equal(await response, 7, 'no time has passed')
   t.same(requests, ['m2 r-1', 'm3 r-1'])
   t.equal(clock.pending, 0)
 })

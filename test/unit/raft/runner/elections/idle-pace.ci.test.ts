@@ -82,9 +82,9 @@ t.test('after a recent stall of the leader, followers tolerate a longer one, up 
   // The leader first stalls for 650 ms. Columns: how long it then runs normally, the length of its second stall, and whether it
   // is replaced.
   for (const [punctualMs, stallMs, isReplaced] of [
-    [1_000, 2_500, false],
-    [1_000, 6_000, true],
-    [15_000, 2_500, true],
+    [1_000, 1_400, false],
+    [1_000, 2_500, true],
+    [15_000, 1_400, true],
   ] as const) {
     await using group = await idleGroup(3, true)
     const { net, pass, leader } = group
