@@ -64,8 +64,8 @@ export const leases = [
   {
     name: 'a lease outlasts its term',
     file: 'raft.ts',
-    find: '    this.lease = new Lease()\n  }',
-    replace: '  }',
+    find: '    this.lease = new Lease()\n',
+    replace: '',
     safety: true,
     section,
   },

@@ -76,7 +76,7 @@ export const readsAndTransfers = [
   {
     name: 'reads that came too early are never answered',
     file: 'leader.ts',
-    find: '    releasePostponedReads(raft)\n',
+    find: '  releasePostponedReads(raft)\n',
     replace: '',
     safety: false,
     section: 'thesis §6.4',

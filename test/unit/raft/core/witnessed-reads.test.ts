@@ -5,9 +5,10 @@ import { conf, entry, group, Peer, type PeerStart, snapshotAt } from './harness.
 /** A leader in term 2, whose first entry is committed. */
 function readyLeader(start: PeerStart = {}): Peer {
   const leader = new Peer(1, { hardState: { term: 1, vote: 0, commit: 0 }, ...start }).becomeLeader()
+  const others = leader.node.raft.tracker.voters.ids().filter((id) => id !== 1)
+  for (const id of others) leader.step('MsgVoteResp', id, leader.term)
   leader.take()
-  for (const id of leader.node.raft.tracker.voters.ids())
-    if (id !== 1) leader.step('MsgAppResp', id, leader.term, { index: leader.node.lastIndex() })
+  for (const id of others) leader.step('MsgAppResp', id, leader.term, { index: leader.node.lastIndex() })
   return leader.settle()
 }
 
@@ -30,6 +31,7 @@ const cases: readonly [string, PeerStart, number, number, boolean][] = [
   ['a stranger', {}, 9, 2, false],
   ['a voter of four', { voters: [1, 2, 3, 4] }, 2, 2, false],
   ['a voter of five', { voters: [1, 2, 3, 4, 5] }, 2, 2, false],
+  ['a voter of both halves', joint([1, 2, 3], [1, 2, 4]), 2, 2, true],
   ['a voter of only the new half', joint([1, 2, 3], [1, 4, 5]), 2, 2, false],
   ['a voter of only the old half', joint([1, 4, 5], [1, 2, 3]), 2, 2, false],
 ]
@@ -44,6 +46,14 @@ for (const [name, start, id, term, expected] of cases)
 t.test('a witness counts only after the first commit of the term', async (t) => {
   const leader = new Peer(1, { log: [1], hardState: { term: 1, vote: 0, commit: 0 } }).becomeLeader()
   t.equal(leader.node.witnessedIndex({ id: 2, term: leader.term }), undefined)
+})
+
+t.test('a witnessed read includes what is committed and not yet applied', async (t) => {
+  const leader = readyLeader()
+  leader.propose('x')
+  leader.take()
+  leader.step('MsgAppResp', 2, leader.term, { index: 2 })
+  t.equal(leader.node.witnessedIndex({ id: 3, term: leader.term }), 2)
 })
 
 t.test('only a leader accepts a witness', async (t) => {
