@@ -49,4 +49,8 @@ const firstSeeds: readonly KnownSeed[] = [
   { seed: 947, was: 'catches a snapshot restored over newer commits' },
 ]
 
-export const knownSeeds: readonly KnownSeed[] = firstSeeds.map((known) => ({ ...known, without: laterFaultTypes }))
+export const knownSeeds: readonly KnownSeed[] = [
+  ...firstSeeds.map((known) => ({ ...known, without: laterFaultTypes })),
+  { seed: 56_103, was: 'catches a read for which one follower of five stands in for a quorum' },
+  { seed: 244_734, was: 'catches a read for which a member without a vote stands in for a quorum' },
+]
