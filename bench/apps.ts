@@ -3,14 +3,14 @@ import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { AppProcesses } from '../test/cluster/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
-import { cacheMemoryRows, cacheRateRows } from './apps/cache.js'
+import { cacheMemoryRows } from './apps/cache.js'
 import { failoverRows } from './apps/failover.js'
 import { fanInRows, flowRateRows } from './apps/flows.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
-import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
+import { queueBacklogRows, queueIdleRows, queueLatencyRows } from './apps/queues.js'
 import { scheduleRows } from './apps/schedules.js'
 import { takeoverRows } from './apps/takeover.js'
-import { blockRows, jobRows, killRows, memoryRows, putRows } from './apps/thread.js'
+import { blockRows, jobRows, killRows, memoryRows } from './apps/thread.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
 import { EtcdTarget } from './raft/etcd-target.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival } from './report.js'
@@ -23,27 +23,12 @@ const { format, runs } = readArguments(
 )
 const { connect }: typeof import('../lib/index.js') = await import(new URL('../npm/index.js', import.meta.url).href)
 const program = new URL('./apps/app.js', import.meta.url)
-const warmUpLocks = 700
 const putBars = [
   { clients: 1, bar: 1 },
   { clients: 16, bar: 1.5 },
   { clients: 64, bar: 1.8 },
 ]
 const rounded = (value: number): number => Math.round(value * 100) / 100
-
-async function lockRows(): Promise<readonly Row[]> {
-  await using cluster = new AppProcesses<Commands>(program)
-  await cluster.startManagers()
-  const [worker, leader] = [await cluster.add('worker'), await cluster.leader()]
-  const follower = cluster.apps.find((app) => app !== leader)!
-  const rows: Row[] = []
-  await Promise.all([leader, follower, worker].map((app) => app.call('locks', warmUpLocks)))
-  for (const [where, app] of Object.entries({ leader, follower, worker })) {
-    const timeMs = median(await app.call('locks', 200 * runs))
-    rows.push(atMost(`a free lock acquired and released on a ${where}, p50 ms`, rounded(timeMs), 5, 'ms'))
-  }
-  return rows
-}
 
 async function kvRows(): Promise<readonly Row[]> {
   if (etcdVersion(etcd) === undefined) return [skipped('kv puts/s', '≥ 1× rival', 'no etcd; install it or pass --etcd PATH')]
@@ -137,15 +122,12 @@ async function idleRows(): Promise<readonly Row[]> {
 
 const parts = new Map(
   Object.entries({
-    locks: lockRows,
     takeover: () => takeoverRows(runs),
     failover: () => failoverRows(runs, etcd),
     kv: kvRows,
     overload: overloadRows,
     idle: idleRows,
-    'cache-rate': () => cacheRateRows(runs),
     'cache-memory': cacheMemoryRows,
-    'queue-rate': () => queueRateRows(runs),
     'queue-latency': () => queueLatencyRows(runs),
     'queue-backlog': () => queueBacklogRows(runs),
     'queue-flows': () => flowRateRows(runs),
@@ -155,7 +137,6 @@ const parts = new Map(
     'thread-blocks': () => blockRows(runs),
     'thread-kill': () => killRows(runs),
     'thread-memory': memoryRows,
-    'thread-kv': () => putRows(runs),
     'thread-jobs': () => jobRows(runs),
   }),
 )
@@ -167,8 +148,7 @@ const report = { machine: machine(), rows: [] as Row[] }
 for (const name of chosen) report.rows.push(...(await rowsOrFault(name, parts.get(name)!)))
 print(report, format, [
   'Three managers with directories and default timing. The rival is a three-member etcd, called over gRPC at its leader.',
-  'Locks and puts are measured warm. skein uses its public client, TLS and an encrypted log; etcd has a minimal client and no encryption.',
-  'The cache is called over connect() at the leader. Its Redis has no persistence, no replica and no TLS.',
-  'The rival of the queue is BullMQ on one Redis with appendfsync always. One client process adds and works on either side.',
+  'Puts are measured warm. skein uses its public client, TLS and an encrypted log; etcd has a minimal client and no encryption.',
+  'The rival of flows is BullMQ on one Redis with appendfsync always. One client process adds and works on either side.',
 ])
 process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1

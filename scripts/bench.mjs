@@ -4,7 +4,7 @@ import { constants } from 'node:os'
 import { dirname, join } from 'node:path'
 
 const benchmarks = {
-  apps: { about: 'the key-value store, queues, locks and cache of an app, compared with etcd and Redis' },
+  apps: { about: 'the failover, overload, job flows and memory of an app, and its puts compared with etcd' },
   autoscale: { about: 'how fast a service scales up, and wakes from zero' },
   chaos: { about: 'linearizability and recovery of five real managers under faults', buildFlags: [] },
   containers: { about: 'starting and moving containers, compared with Docker Swarm' },
@@ -23,6 +23,7 @@ const benchmarks = {
   servers: { about: 'the duration of `skein server add`' },
   'small-machines': { about: 'managers with a sixteenth of a core, compared with etcd' },
   soak: { about: 'whether three managers leak memory or files under churn' },
+  survey: { about: 'every call of an app, compared with its usual Redis library' },
   travel: { about: 'distributing images, moving volumes and making backups' },
   tunnel: { about: "the tunnel's multiplexer, compared with node:http2" },
   usage: { about: 'the cost of measuring the resource usage of 100 tasks' },

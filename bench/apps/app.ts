@@ -5,7 +5,7 @@ import { setFlagsFromString, writeHeapSnapshot } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Peer } from '../../lib/index.js'
 import { block } from '../../test/support/block.js'
-import { lockTimesMs, type PutLoad, putsPerSecond } from './loads.js'
+import { type PutLoad, putsPerSecond } from './loads.js'
 import { hostMs, jobsPerSecond, type QueueTarget, targetOf } from './queue-loads.js'
 
 process.on('disconnect', () => process.exit())
@@ -23,7 +23,6 @@ const commands = {
   status: () => peer.status(),
   address: () => peer.address,
   invite: (role: 'manager' | 'worker') => peer.invite(role),
-  locks: (count: number) => lockTimesMs(peer, count),
   put: () => peer.kv.put('key', 'value'),
   puts: (load: PutLoad) => putsPerSecond((key, value) => peer.kv.put(key, value), load),
   /** Each job's data is the time at which it was added. */

@@ -1,4 +1,4 @@
-/** The loads on a job queue, the same for skein and for its rival. */
+/** The loads on a job queue. */
 import type { Queue } from '../../lib/features/queues/index.js'
 
 export const inFlight = 64

@@ -1,19 +1,14 @@
 /** The figures of `skein/queue`. The app is a client, as an app of Redis is. */
 import { setTimeout } from 'node:timers/promises'
 import { AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
-import { atMost, informationalRow, median, type Row, skipped, timesRival } from '../report.js'
+import { atMost, median, type Row } from '../report.js'
 import type { Commands } from './app.js'
-import { startBullMq } from './bullmq.js'
-import { hostMs, inFlight, jobsPerSecond, sample, targetOf } from './queue-loads.js'
-import { hasRedis } from './redis.js'
+import { hostMs, inFlight, sample } from './queue-loads.js'
 
 const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, import.meta.url).href)
 const { connect }: typeof import('../../lib/index.js') = await published('index')
 export const { createQueue }: typeof import('../../lib/entries/queue.js') = await published('queue')
 export const rounded = (value: number): number => Math.round(value * 100) / 100
-const jobsPerRound = 5_000
-/** For each side. Cold, both have just reached their bound on completed jobs. V8 needs the larger number to optimise the managers. */
-const warmUpJobs = { cold: 10_000, warm: 300_000 }
 const dayMs = 24 * 3_600_000
 
 export async function startCluster() {
@@ -36,25 +31,6 @@ export async function alternateRounds(rounds: number, ...sides: readonly (() => 
   for (let round = 0; round < rounds; round++)
     for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) samples[at]!.push(await sides[at]!())
   return samples
-}
-
-export async function queueRateRows(runs: number): Promise<readonly Row[]> {
-  const metric = `jobs/s, added and completed, ${inFlight} in flight`
-  if (!hasRedis()) return [skipped(metric, '≥ 1.8× rival', 'no redis-server')]
-  await using cluster = await startCluster()
-  await using rival = await startBullMq()
-  const own = targetOf(cluster.queue)
-  const sides = [own, rival].map((target) => () => jobsPerSecond(target, jobsPerRound))
-  let rounds = 0
-  const ratesAfter = async (jobs: number): Promise<[number, number]> => {
-    await alternateRounds(jobs / jobsPerRound - rounds, ...sides)
-    rounds = Math.max(rounds, jobs / jobsPerRound) + 3 * runs
-    return (await alternateRounds(3 * runs, ...sides)).map((rates) => Math.round(median(rates))) as [number, number]
-  }
-  return [
-    informationalRow(`${metric}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
-    timesRival(`${metric}, warm`, ...(await ratesAfter(warmUpJobs.warm)), 1.8, 'more'),
-  ]
 }
 
 export async function queueLatencyRows(runs: number): Promise<readonly Row[]> {

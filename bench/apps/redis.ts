@@ -8,14 +8,19 @@ import { createInterface } from 'node:readline'
 import { freePorts } from '../../test/support/ports.js'
 
 export function hasRedis(): boolean {
-  return spawnSync('redis-server', ['--version']).status === 0
+  return redisVersion('redis-server') !== undefined
 }
 
-export async function startRedis(more: Readonly<Record<string, string>>) {
+/** Undefined if the program does not run. */
+export function redisVersion(server: string): string | undefined {
+  return spawnSync(server, ['--version'], { encoding: 'utf8' }).stdout?.match(/ v=(\S+)/)?.[1]
+}
+
+export async function startRedis(more: Readonly<Record<string, string>>, server = 'redis-server') {
   const [[port], dir] = [await freePorts(1), mkdtempSync(join(tmpdir(), 'skein-redis-'))]
   const settings = { bind: '127.0.0.1', port, dir, save: '', ...more }
   const redis = spawn(
-    'redis-server',
+    server,
     Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]),
   )
   const closed = once(redis, 'close')

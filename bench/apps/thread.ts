@@ -67,15 +67,6 @@ export async function memoryRows(): Promise<readonly Row[]> {
   ]
 }
 
-export async function putRows(runs: number): Promise<readonly Row[]> {
-  await using threaded = processes({ thread: true })
-  await using plain = processes({})
-  const sides = [await leaderOf(threaded), await leaderOf(plain)].map(
-    (app) => () => app.call('puts', { clients: 64, forMs: 1_000 }),
-  )
-  return [await ratioRow('with a thread: kv puts/s at 64 in flight, beside no thread', 0.8, runs, sides)]
-}
-
 export async function jobRows(runs: number): Promise<readonly Row[]> {
   const metric = 'without a thread: jobs/s, beside 0.5.0'
   const withoutRelease = lacksRelease('0.5.0')
