@@ -20,6 +20,7 @@ export const jobOperations = {
   'bulk add': { open: bulkAdd, inFlight: (chosen) => chosen.map((count) => Math.min(count, 8)) },
   'job stream': { open: (context) => stream(context) },
   backlog: { open: (context) => backlog(context, { concurrency: 1 }), inFlight: () => [1] },
+  'backlog with prefetch': { open: (context) => backlog(context, { concurrency: 1, prefetch: 32 }), inFlight: () => [1] },
 } satisfies Record<string, Operation>
 
 /** A queue with a worker, which checks that every job runs once, with its data, and is stored as completed. */

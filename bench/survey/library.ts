@@ -9,6 +9,8 @@ export interface Message {
 
 export interface WorkerSettings {
   readonly concurrency: number
+  /** BullMQ has no such option. */
+  readonly prefetch?: number
 }
 
 export interface SurveyQueue {

@@ -37,6 +37,7 @@ const bars: readonly Bar[] = [
   ['follower', 'lock', 64, 0.2],
   ['follower', 'rate limit', 64, 0.2],
   ['follower', 'session change', 64, 0.2],
+  ['follower', 'backlog with prefetch', 1, 1],
 ]
 const titles: Readonly<Record<SideName, string>> = {
   redis: 'Redis',

@@ -123,6 +123,8 @@ export const capabilities = {
   jobFlows: 11,
   /** Groups of jobs take turns, and a retried job counts its attempts afresh. */
   jobTurns: 11,
+  /** Queue workers that take jobs before they have a free slot. */
+  jobPrefetch: 11,
   /** Compose files in backups. */
   composeFiles: 11,
   /** A rebuild keeps the data of surviving nodes. */

@@ -272,15 +272,16 @@ function startWorker(
   const label = `queue ${queue}: work`
   if (typeof handler !== 'function') throw unexpectedOptionError(label, 'handler', 'expected a function', handler)
   if (typeof o === 'number') throw unexpectedOptionError(label, 'options', 'expected an object, such as { concurrency }', o)
-  rejectUnknownOptions(label, o, ['concurrency', 'leaseMs', 'stopMs', 'onFailed'])
+  rejectUnknownOptions(label, o, ['concurrency', 'prefetch', 'leaseMs', 'stopMs', 'onFailed'])
   const onFailed = o?.onFailed
   if (onFailed !== undefined && typeof onFailed !== 'function')
     throw unexpectedOptionError(label, 'onFailed', 'expected a function', onFailed)
   rejectGenerator(`${label}: handler`, handler)
   const concurrency = numberOf(label, 'concurrency', o?.concurrency, 1)
+  const prefetch = numberOf(label, 'prefetch', o?.prefetch, 0)
   const stopMs = o?.stopMs === undefined ? undefined : numberOf(label, 'stopMs', o.stopMs, defaultStopMs)
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
-  const worker = new JobWorker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
+  const worker = new JobWorker(holder, { queue, handler, onFailed, concurrency, prefetch, lease, stopMs })
   worker.start()
   const stop: QueueWorker['stop'] = async (input) => {
     // As a listener, `stop` receives the name of a signal or an event, which are not options.

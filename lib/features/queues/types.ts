@@ -225,6 +225,12 @@ export interface WorkOptions<Data = unknown> {
   /** The most jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number | undefined
   /**
+   * How many further jobs this worker holds, so that it can start the next without a round trip. From 0 to 1,000, default 0. It
+   * speeds up a backlog of short jobs, but a crash can repeat that many more finished jobs. A queue with `concurrencyMax` or
+   * `rateMax` ignores it.
+   */
+  readonly prefetch?: number | undefined
+  /**
    * Milliseconds after which an unresponsive worker loses its jobs. Default 10,000, and longer after a handler has blocked the
    * event loop.
    */

@@ -2,7 +2,7 @@
  * Takes and runs a queue worker's jobs under one lease, in the app's process. A new lease starts a new session.
  * The session talks to the leader in exchanges, one at a time. Each is a single request that reports the finished attempts and
  * takes jobs for the free concurrency slots. A "turn" is the id of an exchange. The next turn is announced in advance, so that
- * the leader can take jobs for it early.
+ * the leader can take jobs for it early. With `prefetch`, an exchange also takes jobs that wait here for a slot.
  */
 import { whenAborted } from '../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -18,6 +18,7 @@ import { countFitting } from './batch.js'
 import type { FailureReporter } from './failure-reporter.js'
 import type { RequestWeight } from './input.js'
 import type { ChosenLease } from './lease-selector.js'
+import { PrefetchedJobs } from './prefetched-jobs.js'
 import { stepRefusalOf, weightOfChanges } from './retry-later-error.js'
 
 export type EndedAttempt = MethodParams<'queues.exchange'>['ends'][number]
@@ -25,6 +26,7 @@ export type EndedAttempt = MethodParams<'queues.exchange'>['ends'][number]
 export interface WorkerSessionDeps extends AttemptDeps {
   readonly worker: string
   readonly concurrency: number
+  readonly prefetch: number
   /** The worker's sessions, which share its slots. Only the newest takes jobs. */
   readonly sessions: ReadonlySet<WorkerSession>
   readonly failures: FailureReporter
@@ -52,7 +54,9 @@ export class WorkerSession {
   /** Whether the leader is told that handlers may block the lease's renewal. */
   readonly mayBlock: boolean
   readonly #sender: ActivitySender
+  /** The attempts that have not ended, including the prefetched ones. */
   readonly #running = new Set<JobAttempt>()
+  readonly #prefetched: PrefetchedJobs
   /**
    * The cancelled or replaced attempts in `#running` that ignore their signals. They still hold their jobs, but no longer occupy
    * a slot.
@@ -83,22 +87,20 @@ export class WorkerSession {
     this.lease = lease
     this.mayBlock = mayBlock
     this.#sender = new ActivitySender(deps, lease.id)
+    this.#prefetched = new PrefetchedJobs(deps.clock)
     this.#unlisten = lease.signal.aborted
       ? () => undefined
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
   }
 
-  /** The number of attempts that run, or wait to be reported. */
+  /** The number of attempts that run, or wait to start or to be reported. */
   get size(): number {
     return this.#running.size + this.#reports.length
   }
 
-  /** How many more jobs this session could take. */
+  /** For how many more jobs this session has a slot. */
   get free(): number {
-    if (this.#isRetired || this.lease.signal.aborted) return 0
-    let used = 0
-    for (const each of this.#deps.sessions) used += each.size - each.#hung.size + (each === this ? 0 : each.#taking)
-    return Math.max(0, this.#deps.concurrency - used)
+    return this.#isRetired || this.lease.signal.aborted ? 0 : Math.max(0, this.#deps.concurrency - this.#used)
   }
 
   /** Resolves after `retire` or `close`, when every attempt has ended, and is reported or has lost its lease. */
@@ -106,22 +108,29 @@ export class WorkerSession {
     return this.#done.promise
   }
 
-  /** Handles a notice from the leader, which says whether jobs are ready and which are revoked. `true` simply wakes the session. */
+  /** Handles a notice from the leader, which says whether jobs are ready, which are revoked, and whether to prefetch. */
   receive(notice: WorkerNotice): void {
-    if (typeof notice === 'object') {
-      this.#revoked = new Map(notice.revoked.map((each) => [each[0], each]))
+    const { isReady, revoked, mayPrefetch = false } = typeof notice === 'object' ? notice : { isReady: notice, revoked: [] }
+    this.#prefetched.allow(mayPrefetch && this.#deps.prefetch > 0 && !this.#isRetired)
+    if (revoked.length > 0) {
+      this.#revoked = new Map(revoked.map((each) => [each[0], each]))
       for (const attempt of this.#running) this.#checkRevoked(attempt)
     }
     // The first exchange also lets the leader take jobs early.
-    const isFirst = this.#exchangeCount === 0
-    if (!(typeof notice === 'object' ? notice.isReady : notice) && !isFirst) return
+    if (isReady || this.#exchangeCount === 0) this.wake()
+  }
+
+  /** Fills the free slots. */
+  wake(): void {
+    this.#startPrefetched()
     this.#isWoken = true
     this.#exchangeSoon()
   }
 
-  /** Takes no more jobs. */
+  /** Takes no more jobs, and hands back the prefetched ones. */
   retire(): void {
     this.#isRetired = true
+    this.#prefetched.allow(false)
     if (this.#owesExchange && this.size === 0 && !this.#isExchanging)
       this.#cancelLastWait = this.#deps.clock.after(lastExchangeMs, () => this.size === 0 && this.#done.resolve())
     this.#exchangeSoon()
@@ -130,13 +139,30 @@ export class WorkerSession {
   /** Also hands back the jobs that have not started. Resolves as `done`. */
   close(): Promise<void> {
     this.#isClosing = true
+    this.#prefetched.allow(false)
     for (const attempt of this.#running) attempt.withdraw()
     this.retire()
     return this.#done.promise
   }
 
   abort(reason: unknown, cause: 'stop' | 'lease'): void {
+    this.#prefetched.allow(false)
     for (const attempt of this.#running) attempt.abort(reason, cause)
+  }
+
+  /** The jobs of all the worker's sessions that occupy a slot, or soon will. */
+  get #used(): number {
+    let used = 0
+    for (const each of this.#deps.sessions) used += each.size - each.#hung.size + (each === this ? 0 : each.#taking)
+    return used
+  }
+
+  /** Unlike `free`, this reuses a slot before the leader has stored the outcome of its last job. */
+  #startPrefetched(): void {
+    if (this.#prefetched.size === 0) return
+    const busy = this.#used - this.#reports.length - this.#prefetched.size
+    for (const attempt of this.#prefetched.take(this.#deps.concurrency - busy))
+      this.#deps.starter.add({ attempt, roundTrip: this.#roundTrip })
   }
 
   #exchangeSoon(): void {
@@ -150,7 +176,7 @@ export class WorkerSession {
     const reports = this.#nextReports()
     const { free } = this
     // The leader does not know that the slots of a retired session pass to its successor.
-    if (this.#isRetired) for (const each of this.#deps.sessions) if (!each.#isRetired) each.receive(true)
+    if (this.#isRetired) for (const each of this.#deps.sessions) if (!each.#isRetired) each.wake()
     const isOwed = this.#isRetired && this.#owesExchange && this.lease.isLive()
     if (reports.length === 0 && !(this.#isWoken && free > 0) && !isOwed) {
       this.#isExchanging = false
@@ -160,21 +186,37 @@ export class WorkerSession {
       return this.#done.resolve()
     }
     const take = Math.min(free, jobsPerCommand)
+    const room = Math.min(this.#deps.concurrency + this.#deps.prefetch - this.#used, jobsPerCommand)
+    const prefetch = this.#prefetched.isOpen ? Math.max(0, room - take) : 0
     this.#isWoken = false
     this.#owesExchange = false
     this.#taking = take
     const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#exchangeCount++}`]
     try {
       const { mayBlock } = this
-      const request = { queue, lease: this.lease.id, worker: this.id, turn, take, ...(mayBlock && { mayBlock }) }
+      const request = {
+        queue,
+        lease: this.lease.id,
+        worker: this.id,
+        turn,
+        take,
+        ...(prefetch > 0 && { prefetch }),
+        ...(mayBlock && { mayBlock }),
+      }
       const notes = reports.flatMap(({ update }) => update ?? [])
       const nextTurn = `${this.id}.${this.#exchangeCount}`
       const jobs = await this.#send({ ...request, ...(notes.length > 0 && { notes }), nextTurn }, reports)
       this.#owesExchange = jobs.length < take
       // The leader wakes only a worker whose last exchange left a slot empty.
-      this.#isWoken ||= jobs.length === take && take < free
-      for (const { attempt, end } of reports) this.#deps.failures.ended(attempt, end)
-      for (const [at, job] of jobs.entries()) this.#start(job, turn, at < take)
+      this.#isWoken ||= jobs.length >= take && take < free
+      for (const { attempt, end } of reports) {
+        this.#prefetched.reported(attempt)
+        this.#deps.failures.ended(attempt, end)
+      }
+      this.#startPrefetched()
+      for (const [at, job] of jobs.entries())
+        this.#accept(job, turn, at < take ? 'start' : at < take + prefetch ? 'hold' : 'return')
+      this.#startPrefetched()
     } catch (error) {
       // Give up the lease, because renewing it would hold the unreported jobs for ever.
       const message = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
@@ -217,14 +259,15 @@ export class WorkerSession {
     for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
   }
 
-  /** @param hasSlot An early take may bring more jobs than a retired session has asked for. */
-  #start(job: TakenJob, turn: string, hasSlot: boolean): void {
+  /** @param plan An early take may bring more jobs than a retired session has asked for, which it returns. */
+  #accept(job: TakenJob, turn: string, plan: 'start' | 'hold' | 'return'): void {
     const attempt = new JobAttempt(this.#deps, job, turn, this.lease, this.#sender, this.#onAttemptEnded)
     this.#running.add(attempt)
-    this.#checkRevoked(attempt)
     // `job[5]` is the number of failures left. The leader sends 0 for a job that is already cancelled or replaced.
-    if (this.#isClosing || !hasSlot || job[5] === 0) attempt.withdraw()
+    if (this.#isClosing || plan === 'return' || job[5] === 0) attempt.withdraw()
+    else if (plan === 'hold') this.#prefetched.add(attempt)
     else this.#deps.starter.add({ attempt, roundTrip: this.#roundTrip })
+    this.#checkRevoked(attempt)
   }
 
   #checkRevoked(attempt: JobAttempt): void {
@@ -232,7 +275,7 @@ export class WorkerSession {
     if (revocation?.[1] !== attempt.turn) return
     attempt.revoke(revocation[2], () => {
       this.#hung.add(attempt)
-      this.receive(true)
+      this.wake()
     })
   }
 
@@ -251,6 +294,8 @@ export class WorkerSession {
       items: items + 1 + (last?.items ?? 0),
       bytes: bytes + own + (last?.bytes ?? 0),
     })
+    if (this.#deps.prefetch > 0) this.#prefetched.ended(attempt, ending)
+    this.#startPrefetched()
     this.#exchangeSoon()
   }
 

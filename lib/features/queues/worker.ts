@@ -26,6 +26,7 @@ import { type EndedAttempt, WorkerSession, type WorkerSessionDeps } from './work
 
 export interface JobWorkerSettings extends Pick<AttemptDeps, 'queue' | 'handler'>, Pick<FailureDeps, 'onFailed'> {
   readonly concurrency: number
+  readonly prefetch: number
   readonly lease: LeaseTerms
   readonly stopMs: number | undefined
 }
@@ -61,7 +62,7 @@ export class JobWorker {
     this.#settings = settings
     this.#gracefulStop = new GracefulStop(holder.deps.clock)
     this.#leaseSelector = new LeaseSelector(settings.lease, { hasThread: holder.deps.openLease !== undefined })
-    const { queue, handler, onFailed, concurrency } = settings
+    const { queue, handler, onFailed, concurrency, prefetch } = settings
     const { run } = this.handlers
     const deps = {
       ...holder.deps,
@@ -70,6 +71,7 @@ export class JobWorker {
       handler: (job: Job<never>) => run(() => rejectGenerator('the handler', handler(job))),
       onFailed: onFailed && ((...args: Parameters<typeof onFailed>) => run(() => onFailed(...args))),
       concurrency,
+      prefetch,
       worker: makeId(holder.deps.random),
       sessions: this.#sessions,
       scope: newScope(),
@@ -160,7 +162,7 @@ export class JobWorker {
     // A lease that differs from the usual one is used only for `forMs`.
     const cancel = choice.forMs === undefined ? undefined : clock.after(choice.forMs, () => lease.isLive() && retire())
     // The session may be over before the leader's first notice arrives.
-    if (choice.forMs !== undefined) session.receive(true)
+    if (choice.forMs !== undefined) session.wake()
     await Promise.race([this.#follow(session, choice, receive), retired.promise]).finally(cancel)
   }
 

@@ -174,6 +174,7 @@ export const queueOptionRanges = {
   timeoutMs: [1, 2 ** 31 - 1],
   stopMs: [0, 2 ** 31 - 1],
   concurrency: [1, 10_000],
+  prefetch: [0, jobsPerCommand],
   concurrencyMax: [1, jobsMax],
   keepCompleted: [0, jobsMax],
   keepDead: [0, jobsMax],

@@ -10,11 +10,11 @@ import { keyIn } from '../../../model/apps/lease.js'
 import { workerOf } from '../../../model/apps/queue.js'
 import type { WorkerNotice } from '../../../protocol/contract/apps/queues.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
-import { countStartableJobs, nextFor } from '../../../protocol/store/resources/queue/queries.js'
+import { allowsPrefetch, countStartableJobs, nextFor } from '../../../protocol/store/resources/queue/queries.js'
 import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
+import { type EarlyTakeDeps, EarlyTakes, type NextExchange, wakeTimeoutMs } from './early-takes.js'
 import { WakeFeed } from './feed.js'
-import { type EarlyTakeDeps, JobPrefetcher, type NextExchange, wakeTimeoutMs } from './job-prefetcher.js'
 import { revocationsFor } from './present.js'
 
 export interface QueueFollowerDeps extends EarlyTakeDeps {
@@ -38,6 +38,8 @@ interface ConnectedWorker {
   next: NextExchange | undefined
   /** It was too slow to collect an early take, and gets no other until this time. */
   slowUntilMs: number
+  /** What its last notice said. */
+  mayPrefetch: boolean
 }
 
 /** An exchange on its way through the leader. */
@@ -55,7 +57,7 @@ export interface WorkerExchange {
 const slowForMs = 60_000
 
 export class ConnectedWorkers {
-  readonly prefetcher: JobPrefetcher
+  readonly earlyTakes: EarlyTakes
   readonly #deps: QueueFollowerDeps
   readonly #changed: (queue: string) => void
   /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
@@ -65,11 +67,11 @@ export class ConnectedWorkers {
   constructor(deps: QueueFollowerDeps, changed: (queue: string) => void) {
     this.#deps = deps
     this.#changed = changed
-    this.prefetcher = new JobPrefetcher(deps)
+    this.earlyTakes = new EarlyTakes(deps)
   }
 
   stop(): void {
-    this.prefetcher.stop()
+    this.earlyTakes.stop()
     this.#byQueue.clear()
   }
 
@@ -91,6 +93,13 @@ export class ConnectedWorkers {
     for (const follower of this.#followersOf(queue)) if (follower.lease === lease) follower.feed.poke()
   }
 
+  /** Notifies the workers if the queue has begun or ceased to allow prefetching, as at a pause. */
+  notifyOfPrefetch(queue: string): void {
+    const mayPrefetch = allowsPrefetch(this.#deps.store.view(), queue)
+    for (const follower of this.#byQueue.get(queue)?.values() ?? [])
+      if (follower.mayPrefetch !== mayPrefetch) follower.feed.poke()
+  }
+
   /** Opens a worker's stream of notices. Each notice has the full state, so the periodic heartbeat also makes up for a lost one. */
   follow(queue: string, request: MethodParams<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new WakeFeed()]
@@ -105,6 +114,7 @@ export class ConnectedWorkers {
       mustExchange,
       next: undefined,
       slowUntilMs: 0,
+      mayPrefetch: false,
     }
     const workers = this.#byQueue.get(queue) ?? new Map<string, ConnectedWorker>()
     const earlier = workers.get(worker)
@@ -114,7 +124,7 @@ export class ConnectedWorkers {
     feed.poke()
     const notice = () => this.#noticeFor(queue, follower)
     return feed.read(signal, notice, () => {
-      if (follower.next !== undefined) void this.prefetcher.withdraw(follower.next)
+      if (follower.next !== undefined) void this.earlyTakes.withdraw(follower.next)
       if (workers.get(worker) !== follower) return
       workers.delete(worker)
       if (workers.size === 0) this.#byQueue.delete(queue)
@@ -127,7 +137,7 @@ export class ConnectedWorkers {
    * @param isRepeated The request was already applied, so the worker may be past the turn that it names as its next.
    */
   arrived(worker: string, nextExchange: NextExchange, isRepeated: boolean): WorkerExchange {
-    const [queue, early] = [keyIn(nextExchange.namespace, nextExchange.queue), this.prefetcher.collect(nextExchange)]
+    const [queue, early] = [keyIn(nextExchange.namespace, nextExchange.queue), this.earlyTakes.collect(nextExchange)]
     const exchange: WorkerExchange = {
       early,
       done: (free, nextTurn) => {
@@ -213,7 +223,7 @@ export class ConnectedWorkers {
 
   #takeEarly(queue: string, follower: ConnectedWorker, nowMs: number): boolean {
     if (follower.next === undefined || follower.slowUntilMs > nowMs) return false
-    const isTaken = this.prefetcher.begin(follower.next, follower.free, {
+    const isTaken = this.earlyTakes.begin(follower.next, follower.free, {
       committed: () => {
         follower.woken = undefined
         this.#changed(queue)
@@ -228,16 +238,19 @@ export class ConnectedWorkers {
   }
 
   /**
-   * Tells the worker whether to make an exchange (`isReady`), which of its jobs were cancelled or replaced (`revoked`), and
-   * whether the next job needs a longer lease (`leaseMs`).
+   * Tells the worker whether to make an exchange (`isReady`), which of its jobs were cancelled or replaced (`revoked`),
+   * whether the next job needs a longer lease (`leaseMs`), and whether it may hold jobs that it has not started (`mayPrefetch`).
    */
-  #noticeFor(queue: string, { lease, mustExchange }: ConnectedWorker): WorkerNotice {
+  #noticeFor(queue: string, follower: ConnectedWorker): WorkerNotice {
+    const { lease, mustExchange } = follower
     const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
     const next = countStartableJobs(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
     const [isReady, leaseMs] = [mustExchange || next !== undefined, next?.tries.leaseMsMin]
     const revoked = revocationsFor(lease, queues.index(queue).revoked)
+    follower.mayPrefetch = allowsPrefetch(this.#deps.store.view(), queue)
+    const notice = follower.mayPrefetch ? { isReady, revoked, mayPrefetch: true as const } : { isReady, revoked }
     if (leaseMs !== undefined && leaseMs > (this.#deps.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
-      return { isReady, revoked, leaseMs }
-    return revoked.length === 0 ? isReady : { isReady, revoked }
+      return { ...notice, leaseMs }
+    return revoked.length === 0 && !follower.mayPrefetch ? isReady : notice
   }
 }

@@ -45,7 +45,7 @@ const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel'
 export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods | keyof typeof jobFlowMethods> {
   const { store } = deps
   const submit = (op: QueueOp, context: CallContext) => {
-    if (opsOnUnstartedJobs.has(op.op)) controller()?.workers.prefetcher.withdrawFrom(keyIn(context.namespace, op.queue))
+    if (opsOnUnstartedJobs.has(op.op)) controller()?.workers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))
     return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
@@ -93,7 +93,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   ): Promise<number> => {
     if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
     await deps.linearizable(deps.leaderWaitMs)
-    const uncollected = op.op === 'queue.purge' ? controller()?.workers.prefetcher.countIn(keyIn(context.namespace, op.queue)) : 0
+    const uncollected = op.op === 'queue.purge' ? controller()?.workers.earlyTakes.countIn(keyIn(context.namespace, op.queue)) : 0
     let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), uncollected ?? 0)
     for (let step = 0, total = 0; ; step++) {
       const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }

@@ -164,6 +164,7 @@ export class QueueController implements Controller {
     this.#reservations.watch(this.#queues.reservations())
     for (const queue of queues) {
       const nowMs = this.#deps.store.time.now()
+      this.workers.notifyOfPrefetch(queue)
       // Check again when a tidy is due, when a woken worker has not responded, or when the rate limit allows more starts.
       const [tidyMs, wakeMs] = [
         this.#tidyAtMs(queue),

@@ -240,11 +240,13 @@ export type TakenJob = readonly [
 export type Revocation = readonly [id: string, turn: string, reason: 'cancelled' | 'replaced']
 
 /**
- * Whether a job can start. `leaseMs` is set if the next job needs a longer lease than the worker's.
+ * Whether a job can start. `leaseMs` is set if the next job needs a longer lease than the worker's. Without `mayPrefetch`, the
+ * worker gives its prefetched jobs back, and asks for no more.
  * @internal
  */
 export type WorkerNotice =
-  boolean | { readonly isReady: boolean; readonly revoked: readonly Revocation[]; readonly leaseMs?: number }
+  | boolean
+  | { readonly isReady: boolean; readonly revoked: readonly Revocation[]; readonly leaseMs?: number; readonly mayPrefetch?: true }
 
 /** What an attempt has reported. `updates` and `logged` count its calls of `progress` and `log`, and `lines` are the newest. @internal */
 export interface ActivityUpdate {
@@ -389,6 +391,8 @@ export const queueMethods = {
       turn: token,
       ends: atMost(end, jobsPerCommand),
       take: v.pipe(count, v.maxValue(jobsPerCommand)),
+      /** Further jobs, for which it has no slot yet. Sent only after a notice with `mayPrefetch`, because older managers reject it. */
+      prefetch: v.optional(v.pipe(count, v.maxValue(jobsPerCommand))),
       /** A job handler may block the event loop, and with it the renewals of the lease. */
       mayBlock: v.optional(v.boolean()),
       /**

@@ -6,24 +6,38 @@
 // out of order, and wrong counters. SKEIN_SEEDS=500 runs more seeds.
 import { setMaxListeners } from 'node:events'
 import t from 'tap'
-import { createQueue } from '../../../../lib/features/queues/index.js'
+import { createQueue, type WorkOptions } from '../../../../lib/features/queues/index.js'
 import { isFinished, jobStates } from '../../../../lib/model/apps/queue.js'
 import { SimCluster } from '../../../unit/features/coordination/sim-cluster.js'
 import { counterPrefix, type JobHistoryEvent, jobViolations, runJobs } from './job-history.js'
 import { playFaults } from './sim-faults.js'
 
-async function simulate(seed: number, clockRate?: number) {
+async function simulate(seed: number, clockRate?: number, options?: WorkOptions<number>) {
   const cluster = await SimCluster.open(seed)
   const [history, stopped] = [[] as JobHistoryEvent[], new AbortController()]
   setMaxListeners(0, stopped.signal)
   const record = (event: JobHistoryEvent): void => void history.push(event)
   const recorder = { stopped: stopped.signal, leaseMs: 2_000, nowMs: () => cluster.nowMs, record }
   let starts = 0
+  /** The most handlers that one worker ran at once, and the most jobs that its lease held. */
+  const most = { running: 0, held: 0 }
   await playFaults(
     cluster,
     ({ app, clock }) => {
       const queue = createQueue<number>({ duties: app.duties, queues: undefined as never }, 'jobs')
-      return runJobs(queue, { ...recorder, clock, self: app.id + starts++ })
+      let running = 0
+      const work: typeof queue.work = (handler, o) =>
+        queue.work(async (job) => {
+          const { queues } = cluster.harness.store.view()
+          most.held = Math.max(most.held, queues.countHeldBy(queues.index('jobs').get(job.id)?.hold?.lease ?? ''))
+          most.running = Math.max(most.running, ++running)
+          try {
+            return await handler(job)
+          } finally {
+            running--
+          }
+        }, o)
+      return runJobs({ ...queue, work }, { ...recorder, clock, self: app.id + starts++ }, options)
     },
     clockRate,
   )
@@ -43,6 +57,7 @@ async function simulate(seed: number, clockRate?: number) {
     .map(({ id }) => id)
   return {
     history,
+    most,
     counts: { counters: Object.fromEntries(counters), completed },
     open: open(),
     totals: view.queues.record('jobs'),
@@ -59,6 +74,19 @@ t.test('no job is lost or has two workers, groups keep their order, and the coun
     lost += totals?.lost ?? 0
   }
   t.ok(lost > 0, 'the faults interrupted some attempts')
+})
+
+t.test('the same holds with prefetch, and no worker runs more handlers than its concurrency', async (t) => {
+  let held = 0
+  for (let seed = 1; seed <= Number(process.env.SKEIN_SEEDS ?? 4); seed++) {
+    const [concurrency, prefetch] = [1 + (seed % 2), 4]
+    const { history, counts, open, most } = await simulate(seed, undefined, { concurrency, prefetch })
+    const found = { violations: jobViolations(history, counts).slice(0, 5), open, running: most.running }
+    t.same(found, { violations: [], open: [], running: concurrency }, `seed ${seed}`)
+    t.ok(most.held <= concurrency + prefetch)
+    held = Math.max(held, most.held - concurrency)
+  }
+  t.equal(held, 4, 'some worker held all the jobs that it may')
 })
 
 t.test('the checker finds each kind of violation', async (t) => {

@@ -1,6 +1,6 @@
 // A workload that adds and runs jobs and records that, and the checker of the record. Simulated and real processes share both.
 import { pause } from '../../../../lib/base/pause.js'
-import type { Queue } from '../../../../lib/features/queues/index.js'
+import type { Queue, WorkOptions } from '../../../../lib/features/queues/index.js'
 import { type Recorder, workInSteps } from './history.js'
 
 export interface JobHistoryEvent {
@@ -35,7 +35,7 @@ export const counterPrefix = 'count/'
 const increment = (name: string) => ({ key: counterPrefix + name, increment: 1 })
 
 /** Works until the process ends, and adds jobs until `stopped` aborts. Some jobs wait, fail, or run out of time. */
-export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Promise<void> {
+export async function runJobs(queue: Queue<number>, recorder: JobRecorder, options?: WorkOptions<number>): Promise<void> {
   const { self, clock, leaseMs, stopped, nowMs, record } = recorder
   let runs = 0
   queue.work(
@@ -49,7 +49,7 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
       )
       if (attempt === 1 && position % 5 === 4) throw new Error('the first attempt fails')
     },
-    { concurrency: 3, leaseMs, stopMs: 200 },
+    { concurrency: 3, leaseMs, stopMs: 200, ...options },
   )
   for (let position = 0; !stopped.aborted; position++) {
     const [id, group] = [`${self}.${position}`, position % 3 === 0 ? undefined : `${self}/${position % 2}`]

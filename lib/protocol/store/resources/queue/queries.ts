@@ -40,6 +40,16 @@ export function countStartableJobs(queues: QueueView, key: string, nowMs: number
 }
 
 /**
+ * True if workers may hold jobs that they have not started. A limit counts a job when it is taken, so held jobs would use up a
+ * concurrency limit, and could start together beyond a rate limit.
+ */
+export function allowsPrefetch(view: Pick<StoreView, 'cluster' | 'queues'>, key: string): boolean {
+  const record = view.queues.record(key)
+  const isLimited = record?.settings.concurrencyMax !== undefined || record?.settings.rateMax !== undefined
+  return supports(view.cluster, 'jobPrefetch') && !record?.isPaused && !isLimited
+}
+
+/**
  * The job that this lease gets next, unless it already holds `heldMax`. `countStartableJobs` covers the queue's pause and limits.
  */
 export function nextFor(queues: QueueView, key: string, lease: string): JobRecord | undefined {

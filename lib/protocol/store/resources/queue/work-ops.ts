@@ -30,7 +30,7 @@ import { evictCompletedJobs, hasQueueCapacity } from './capacity.js'
 import { noAttempts, withJobState, withNextAttempt, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
 import { releaseReservedJob } from './lost-jobs.js'
-import { countStartableJobs, nextFor } from './queries.js'
+import { allowsPrefetch, countStartableJobs, nextFor } from './queries.js'
 import { withStarts } from './rate.js'
 import { jobStep, tryToSaveStep } from './steps.js'
 import {
@@ -70,14 +70,22 @@ export const workOps = {
   /**
    * Ignores the report of an attempt that no longer holds its job. `QueueView.takenIn` returns the jobs that were taken.
    * `mayBlock` means that the worker's handlers can block its lease renewals; taking then stops at a job that needs a longer
-   * lease.
+   * lease. `prefetch` asks for further jobs, which the worker holds until it has a free slot.
    */
   'queue.exchange': operationInNamespace(
     {
       isAnonymous: true,
-      fields: { queue: string, lease: string, turn: string, ends: array(end), take: natural, mayBlock: optional(boolean) },
+      fields: {
+        queue: string,
+        lease: string,
+        turn: string,
+        ends: array(end),
+        take: natural,
+        prefetch: optional(natural),
+        mayBlock: optional(boolean),
+      },
     },
-    (draft, { queue, lease, turn, ends, take, mayBlock, namespace }) => {
+    (draft, { queue, lease, turn, ends, take, prefetch = 0, mayBlock, namespace }) => {
       const [{ queues }, key, held] = [draft.tables, keyIn(namespace, queue), leaseOf(draft, lease, namespace)]
       if (mayBlock && !held.mayBlock) draft.write({ kind: 'lease', key: lease, record: { ...held, mayBlock } })
       const counts: QueueTotalsDelta = {}
@@ -88,9 +96,11 @@ export const workOps = {
       tidyAfter(draft, key, ends.length, namespace, counts)
       // Do not take jobs twice in one turn. A retry may arrive after the store has forgotten the request's id.
       if (queues.takenIn(lease, turn).length > 0) return
-      takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
+      const wanted = { take, prefetch: prefetch > 0 && allowsPrefetch(draft.tables, key) ? prefetch : 0 }
+      takeJobs(draft, key, wanted, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
-    ({ ends }) => needOfEnds(ends),
+    ({ ends, prefetch }) =>
+      needOfEnds(ends) ?? (prefetch === undefined ? undefined : { what: 'prefetch', level: levelFor('jobPrefetch') }),
   ),
   /**
    * Ends attempts whose worker has lost its lease, although the store may still have that lease. If the handler's key-value
@@ -132,14 +142,23 @@ function tidyAfter(draft: StoreDraft, key: string, ends: number, namespace: stri
   evictCompletedJobs(draft, namespace, noGrowth)
 }
 
-function takeJobs(draft: StoreDraft, key: string, take: number, hold: JobHold, leaseMs: number): void {
+function takeJobs(
+  draft: StoreDraft,
+  key: string,
+  { take, prefetch }: { readonly take: number; readonly prefetch: number },
+  hold: JobHold,
+  leaseMs: number,
+): void {
   const { queues } = draft.tables
-  const most = Math.min(take, countStartableJobs(queues, key, draft.atMs))
+  const most = Math.min(take + prefetch, countStartableJobs(queues, key, draft.atMs))
   let taken = 0
   // The response carries the data, so its size is bounded too.
   for (let bytes = 0; taken < most && bytes < dataBytesMax;) {
     const job = nextFor(queues, key, hold.lease)
     if (job === undefined || (job.tries.leaseMsMin ?? 0) > leaseMs) break
+    // A crash counts against every job of the worker. So a job that has lost a worker waits for a free slot, and being held can
+    // never make it dead.
+    if (taken >= take && (job.tries.losses > 0 || job.tries.lostTurn !== undefined)) break
     // A dependency may have been retried or replaced since it let the job go.
     if (job.flow !== undefined && queues.dependencies.pendingOf(job) > 0) {
       holdJob(draft, job)

@@ -27,7 +27,7 @@ export interface NextExchange {
   readonly mayBlock?: boolean | undefined
 }
 
-export interface PrefetchListener {
+export interface EarlyTakeListener {
   committed(): void
   /** The command that puts the jobs back is proposed. */
   withdrawn(): void
@@ -35,7 +35,7 @@ export interface PrefetchListener {
 
 interface Take {
   readonly next: NextExchange
-  readonly listener: PrefetchListener
+  readonly listener: EarlyTakeListener
   /** Whether the command was applied. Never rejects. */
   readonly committed: Promise<boolean>
   cancelTimer?: () => void
@@ -49,12 +49,12 @@ export const wakeTimeoutMs = 100
  */
 const slack = 0.25
 /**
- * A worker with less than this fraction of its lease left has missed a renewal, and gets no prefetched jobs. They would count as
+ * A worker with less than this fraction of its lease left has missed a renewal, and gets no early take. Its jobs would count as
  * lost if the lease ended before they were put back.
  */
 const leaseLeftMin = 0.7
 
-export class JobPrefetcher {
+export class EarlyTakes {
   readonly #deps: EarlyTakeDeps
   /** By `keyOf`. */
   readonly #uncollected = new Map<string, Take>()
@@ -64,7 +64,7 @@ export class JobPrefetcher {
   }
 
   /** False if the worker has to take the jobs itself. */
-  begin(next: NextExchange, take: number, listener: PrefetchListener): boolean {
+  begin(next: NextExchange, take: number, listener: EarlyTakeListener): boolean {
     const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#deps, next]
     const [{ queues, leases }, beganMs] = [store.view(), clock.now()]
     // A start would count towards the rate even if it is withdrawn.
