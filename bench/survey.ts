@@ -18,7 +18,7 @@ const options = {
   'in-flight': text('1,64'),
   rounds: text('5'),
   'round-ms': text('150'),
-  'warm-up-ms': text('250'),
+  'warm-up-ms': text('400'),
   redis: text(process.env.REDIS_SERVER ?? 'redis-server'),
   waitaof: { type: 'boolean' },
   profile: { type: 'string' },

@@ -1,6 +1,5 @@
 /** The survey's operations, in the order in which they run. */
 import assert from 'node:assert/strict'
-import { promisify } from 'node:util'
 import type { Options } from 'express-rate-limit'
 import type { SessionData } from 'express-session'
 import { jobOperations } from './job-operations.js'
@@ -53,7 +52,7 @@ function onKeys(
     time: (round) => caller.time(round),
     async close() {
       if (steps.check !== undefined) await forEachKey(keys.slice(0, caller.count), steps.check)
-      await forEachKey(keys, steps.remove)
+      await forEachKey(keys, (key) => steps.remove(key))
     },
   }
 }
@@ -131,18 +130,24 @@ async function publish({ library, name, text }: Context): Promise<Load> {
 /** What express-session does for one request: it reads the session, and then touches it, or saves it with a change. */
 async function sessionRequests({ library, name, text }: Context, ending: 'touch' | 'set'): Promise<Load> {
   const [store, ids] = [library.sessions(`${name}/`), keysOf('user')]
-  const read = promisify(store.get.bind(store)) as (id: string) => Promise<Session>
-  const [set, end] = [promisify(store.set.bind(store)), promisify(store[ending]!.bind(store))]
+  // `promisify` would warn on every call, because the methods of connect-redis also return promises.
+  const call = (method: 'get' | 'set' | 'touch' | 'destroy', ...inputs: unknown[]) =>
+    new Promise<Session>((resolve, reject) =>
+      Reflect.apply(store[method]!, store, [
+        ...inputs,
+        (error: unknown, session: Session) => (error ? reject(error) : resolve(session)),
+      ]),
+    )
   const cookie = { originalMaxAge: hourMs, expires: new Date(Date.now() + hourMs), httpOnly: true, path: '/' }
-  await forEachKey(ids, (id) => set(id, { cookie, text, views: -1 } as Session))
+  await forEachKey(ids, (id) => call('set', id, { cookie, text, views: -1 } as Session))
   return onKeys(ids, {
     async call(id, serial) {
-      const session = await read(id)
+      const session = await call('get', id)
       expectText(session.text, text)
       if (ending === 'set') session.views = serial
-      await end(id, session)
+      await call(ending, id, session)
     },
-    check: async (id, at) => assert.equal((await read(id)).views % keyCount, ending === 'set' ? at : -1),
-    remove: promisify(store.destroy.bind(store)),
+    check: async (id, at) => assert.equal((await call('get', id)).views % keyCount, ending === 'set' ? at : -1),
+    remove: (id) => call('destroy', id),
   })
 }

@@ -56,6 +56,7 @@ interface BullMq {
 const require = createRequire(import.meta.url)
 const { Queue, QueueEvents, Worker }: BullMq = require('bullmq')
 const { Redis } = require('ioredis')
+const { RedisStore } = await import('connect-redis' as string) // it has no CommonJS entry
 const unlock = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end"
 
 export async function redisLibrary({ durable, volatile, wait }: RedisSettings): Promise<Library> {
@@ -86,7 +87,7 @@ export async function redisLibrary({ durable, volatile, wait }: RedisSettings): 
       await subscriber.subscribe(topic)
       return () => subscriber.disconnect()
     },
-    sessions: (prefix) => new (require('connect-redis').RedisStore)({ client, prefix }),
+    sessions: (prefix) => new RedisStore({ client, prefix }),
     rateLimits: (prefix) =>
       new (require('rate-limit-redis').RedisStore)({ prefix, sendCommand: (...words: string[]) => redis.call(...words) }),
   }
