@@ -121,6 +121,14 @@ for (const thread of [false, true]) {
         const queue = createQueue<number>(cluster, name)
         await using _worker = queue.work(({ data }) => 2 * data)
         t.equal(await (await queue.add(21)).result(), 42)
+        const backlog = createQueue(cluster, `${name}-backlog`)
+        const held = await backlog.addMany([1, 2, 3, 4].map((data) => ({ data })))
+        const activeAtStart = Promise.withResolvers<number>()
+        await using _prefetching = backlog.work(async () => activeAtStart.resolve((await backlog.status()).counts.active), {
+          prefetch: 2,
+        })
+        t.equal(await activeAtStart.promise, 3, 'a worker prefetches')
+        await Promise.all(held.map((job) => job.result()))
         const store = sessionStore(cluster)
         await promisify(store.set.bind(store))(name, { cookie: { originalMaxAge: null }, user: name } as never)
         t.has(await promisify(store.get.bind(store))(name), { user: name })

@@ -54,7 +54,8 @@ t.test(`a leader of release ${lastRelease} never drops a part of a step`, { skip
       ]
       throw new RetryLaterError({ delayMs: 0, ...more })
     },
-    { concurrency: 4, onFailed: ({ message }) => void failures.push(message) },
+    // The older manager would reject an exchange that prefetches, and the worker would lose its lease.
+    { concurrency: 4, prefetch: 2, onFailed: ({ message }) => void failures.push(message) },
   )
   const jobs = await queue.addMany(['cause', 'commit', 'data', 'after'].map((data) => ({ data, attemptsMax: 1 })))
   const [cause, ...steps] = await Promise.allSettled(jobs.map((job) => job.result()))
