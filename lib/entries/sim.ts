@@ -9,7 +9,9 @@ export type { Value } from '../lab/sim/linearizability/history.js'
 export {
   type CheckOptions,
   checkHistory,
+  type HistoryModel,
   type HistoryVerdict,
+  type ModelCall,
   type Operation,
   parseHistory,
 } from '../lab/sim/linearizability/index.js'

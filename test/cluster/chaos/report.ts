@@ -2,7 +2,7 @@
  * The result of a chaos test: whether it passed, and its text and JSON formats. The test alternates fault periods with fault-free
  * (quiet) periods, and checks that the clients' key-value operations are linearizable.
  */
-import { describeOperation, type HistoryVerdict, type Operation } from '../../../lib/lab/sim/linearizability/index.js'
+import type { HistoryVerdict, Operation } from '../../../lib/lab/sim/linearizability/index.js'
 import { type Availability, lengthOf, outageOverMs, type Writable } from './availability.js'
 import type { FaultName } from './faults/index.js'
 import { type Recovery, recoveryFailures, slowest } from './recovery.js'
@@ -68,9 +68,8 @@ export function formatText(report: ChaosReport): string {
 
 export function formatJson(report: ChaosReport): string {
   const { history, verdict, ...rest } = report
-  const displayed = verdict.outcome === 'violated' ? { ...verdict, history: verdict.history.map(describeOperation) } : verdict
   const failures = failuresOf(report)
-  return `${JSON.stringify({ ...rest, verdict: displayed, recorded: history.length, failures, ok: failures.length === 0 })}\n`
+  return `${JSON.stringify({ ...rest, verdict, recorded: history.length, failures, ok: failures.length === 0 })}\n`
 }
 
 export function describeRecovery({ after, firstWriteMs, servedMs, votersMs }: Recovery): string {

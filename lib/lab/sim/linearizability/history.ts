@@ -1,5 +1,6 @@
 /** The input of the linearizability checker: a history of clients' operations on a key-value store, and its JSON Lines format. */
 import { SkeinError } from '../../../base/errors.js'
+import type { TimedCall } from './timeline.js'
 
 /** What a key may hold; null is an absent key. */
 export type Value = string | number | boolean | null
@@ -14,11 +15,11 @@ export type Value = string | number | boolean | null
  * | null | may take effect at any time after `invokeUs`, or never | nothing read | as put |
  */
 export interface Operation {
-  /** Identifies the caller in the explanation of a violation. */
+  /** Identifies the caller. One client's calls keep their order when their times touch. */
   readonly client: string | number
   /** `cas` is a compare-and-set. */
   readonly op: 'put' | 'get' | 'cas'
-  /** Each key is checked on its own. */
+  /** Each key is a separate register. */
   readonly key: string
   /** Only for cas: what the key had to hold. */
   readonly from?: Value
@@ -61,19 +62,13 @@ function parseLine(line: string, number: number): Operation {
 export function checkedOperation(input: unknown, bad: (field: string, expected: string, got: unknown) => Error): Operation {
   const fields = input as Partial<Record<keyof Operation, unknown>> | null
   if (typeof fields !== 'object' || fields === null) throw bad('line', 'a JSON object', fields)
-  const { client, op, key, from, value, ok, refused, invokeUs, returnUs } = fields
-  if (typeof client !== 'string' && typeof client !== 'number') throw bad('client', 'a name or number', client)
+  const { op, from, value, refused } = fields
   if (op !== 'put' && op !== 'get' && op !== 'cas') throw bad('op', 'put, get or cas', op)
-  if (typeof key !== 'string') throw bad('key', 'a text', key)
+  const { client, key, ok, invokeUs, returnUs } = checkTimes(fields, bad)
   if (!isValue(value)) throw bad('value', 'a text, number, boolean or null', value)
   if (op === 'cas' ? !isValue(from) : from !== undefined) throw bad('from', 'a value, for cas and only there', from)
-  if (ok !== true && ok !== false && ok !== null) throw bad('ok', 'true, false or null', ok)
   if (refused !== undefined && (typeof refused !== 'string' || ok !== false)) {
     throw bad('refused', 'a reason, only with ok: false', refused)
-  }
-  if (!isTime(invokeUs)) throw bad('invokeUs', 'microseconds', invokeUs)
-  if (ok === null ? returnUs !== null : !isTime(returnUs) || returnUs < invokeUs) {
-    throw bad('returnUs', ok === null ? 'null when the outcome is unknown' : 'microseconds, from invokeUs', returnUs)
   }
   return {
     client,
@@ -84,8 +79,23 @@ export function checkedOperation(input: unknown, bad: (field: string, expected: 
     ok,
     ...(typeof refused === 'string' && { refused }),
     invokeUs,
-    returnUs: returnUs as number | null,
+    returnUs,
   }
+}
+
+/** Validates the fields that every kind of call has. */
+export function checkTimes(
+  { client, key, ok, invokeUs, returnUs }: Partial<Record<keyof TimedCall, unknown>>,
+  bad: (field: string, expected: string, got: unknown) => Error,
+): TimedCall {
+  if (typeof client !== 'string' && typeof client !== 'number') throw bad('client', 'a name or number', client)
+  if (typeof key !== 'string') throw bad('key', 'a text', key)
+  if (ok !== true && ok !== false && ok !== null) throw bad('ok', 'true, false or null', ok)
+  if (!isTime(invokeUs)) throw bad('invokeUs', 'microseconds', invokeUs)
+  if (ok === null ? returnUs !== null : !isTime(returnUs) || returnUs < invokeUs) {
+    throw bad('returnUs', ok === null ? 'null when the outcome is unknown' : 'microseconds, from invokeUs', returnUs)
+  }
+  return { client, key, ok, invokeUs, returnUs: returnUs as number | null }
 }
 
 function isValue(value: unknown): value is Value {

@@ -1,55 +1,66 @@
 /**
- * Explains a linearizability violation in text: the longest legal order of operations that the checker found, and why no
- * remaining operation can come next.
+ * Explains a linearizability violation in text: the longest legal order of calls that the checker found, and why no remaining call
+ * can come next.
  */
-import type { Operation, Value } from './history.js'
-import type { DeepestSearchPoint } from './search.js'
+import type { DeadEnd } from './search.js'
+import type { Subject } from './subject.js'
+import type { TimedCall } from './timeline.js'
 
-/** Number of placed operations to print. Earlier operations are only counted. */
+/** Number of placed calls to print. Earlier calls are only counted. */
 const tailMax = 12
 
-/** Explains why no order of these operations is legal. */
-export function describeViolation(
-  key: string,
-  history: readonly Operation[],
-  { order, holds, stuck }: DeepestSearchPoint,
-): string {
+export interface Violation<Call> extends DeadEnd<Call> {
+  readonly keys: readonly string[]
+  /** The calls that have no legal order, each with its record. They differ for a call that was still under way. */
+  readonly records: ReadonlyMap<Call, Call>
+}
+
+export function describeViolation<Call extends TimedCall>(subject: Subject<Call>, violation: Violation<Call>): string {
+  const { keys, records, order, stuck } = violation
+  const calls = [...records.values()]
+  const { initial, next } = subject.behaviour
+  const stateOf = (key: string): string =>
+    order.reduce((state, call) => (call.key === key ? (next(state, call) ?? state) : state), initial)
+  const named = (key: string): string => (keys.length > 1 ? `key ${JSON.stringify(key)}` : key === '' ? 'the object' : 'the key')
+  const line = (call: Call): string =>
+    `  ${describeCall(subject, records.get(call) as Call)}${keys.length > 1 ? `, on ${named(call.key)}` : ''}`
+  const reason = (call: Call): string => {
+    const state = stateOf(call.key)
+    if (next(state, call) !== undefined) return 'it fits, but then the rest does not'
+    return subject.explain(
+      call,
+      state,
+      calls.filter(({ key }) => key === call.key),
+    )
+  }
   const earlier = Math.max(0, order.length - tailMax)
+  const states = keys.map((key) => `${named(key)} holds ${subject.describeState(stateOf(key))}`)
   return [
-    `key ${JSON.stringify(key)}: no legal order of these ${history.length} operations exists; the longest found places ${order.length}.`,
+    `${titleOf(keys)}no legal order of these ${calls.length} operations exists; the longest found places ${order.length}.`,
     ...(earlier > 0 ? [`  … ${earlier} before`] : []),
-    ...order.slice(earlier).map((operation) => `  ${describeOperation(operation)}`),
-    `Now the key holds ${JSON.stringify(holds)}, and one of these must be next, by their times, but none fits:`,
-    ...stuck.flatMap((operation) => [`  ${describeOperation(operation)}`, `    ${explain(operation, holds, history)}`]),
+    ...order.slice(earlier).map(line),
+    `Now ${states.join(', ')}, and one of these must be next, by their times, but none fits:`,
+    ...stuck.flatMap((call) => [line(call), `    ${reason(call)}`]),
   ].join('\n')
 }
 
-/** One line with the time in seconds, the client, the operation and the outcome. */
-export function describeOperation({ client, op, from, value, ok, refused, invokeUs, returnUs }: Operation): string {
-  const until = returnUs === null ? '?' : seconds(returnUs)
-  const what =
-    op === 'get'
-      ? `get${ok === true ? ` → ${JSON.stringify(value)}` : ''}`
-      : op === 'put'
-        ? `put ${JSON.stringify(value)}`
-        : `cas ${JSON.stringify(from)} → ${JSON.stringify(value)}`
-  const outcome =
-    ok === true ? '' : ok === null ? ' (outcome unknown)' : refused === undefined ? ' (did not match)' : ` (refused: ${refused})`
-  return `${seconds(invokeUs)}–${until} client ${client}: ${what}${outcome}`
+/** @param calls All calls on its key. */
+export function describeImpossible<Call extends TimedCall>(subject: Subject<Call>, call: Call, calls: readonly Call[]): string {
+  const reason = subject.explain(call, subject.behaviour.initial, calls)
+  return `${titleOf([call.key])}this operation fits no order:\n  ${describeCall(subject, call)}\n    ${reason}`
 }
 
-function explain({ op, ok, from, value }: Operation, holds: Value, history: readonly Operation[]): string {
-  if (op === 'cas' && ok === false) return `it says that the key did not hold ${JSON.stringify(from)}, but it does`
-  if (op === 'put') return 'it fits, but then the rest does not'
-  const needed = op === 'get' ? value : (from ?? null)
-  if (needed === holds) return 'it fits, but then the rest does not'
-  const writers = history.filter((other) => other.op !== 'get' && other.ok !== false && other.value === needed)
-  const message = `it needs ${JSON.stringify(needed)}, `
-  if (needed === null) return `${message}the state before any write`
-  if (writers.length === 0) return `${message}which nobody has written`
-  return `${message}written by ${writers.map((writer) => `client ${writer.client} at ${seconds(writer.invokeUs)}`).join(' and ')}`
-}
-
-function seconds(timeUs: number): string {
+export function seconds(timeUs: number): string {
   return `${(timeUs / 1e6).toFixed(6)} s`
+}
+
+function titleOf(keys: readonly string[]): string {
+  if (keys.length === 1 && keys[0] === '') return ''
+  return `${keys.length > 1 ? 'keys' : 'key'} ${keys.map((key) => JSON.stringify(key)).join(', ')}: `
+}
+
+function describeCall<Call extends TimedCall>(subject: Subject<Call>, call: Call): string {
+  const { client, invokeUs, returnUs } = call
+  const [until, outcome] = returnUs === null ? ['?', ' (outcome unknown)'] : [seconds(returnUs), '']
+  return `${seconds(invokeUs)}–${until} client ${client}: ${subject.describe(call)}${outcome}`
 }

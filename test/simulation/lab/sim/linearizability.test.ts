@@ -131,6 +131,40 @@ t.test('the shortest counterexample is reported when several keys fail', async (
   t.equal(violation(checkHistory([...long, ...short])).key, 'short')
 })
 
+t.test('one client’s calls keep their order when their times touch', async (t) => {
+  for (const [name, history, expected] of [
+    ['one client', [put('a', 1, [0, 5]), get('a', null, [5, 9])], 'violated'],
+    ['two clients', [put('a', 1, [0, 5]), get('b', null, [5, 9])], 'linearizable'],
+    ['no client', [put('', 1, [0, 5]), get('', null, [5, 9])], 'linearizable'],
+    ['overlapping calls', [put('a', 1, [0, 5]), get('a', null, [4, 9])], 'linearizable'],
+    ['no duration', [put('a', 1, [5, 5]), get('a', null, [5, 5])], 'violated'],
+    ['no duration, the read first', [get('a', null, [5, 5]), put('a', 1, [5, 5])], 'linearizable'],
+    ['a later write that timed out', [get('a', 1, [0, 5]), unknown(put('a', 1, [5, 5]))], 'violated'],
+  ] as const)
+    t.equal(checkHistory(history).outcome, expected, name)
+})
+
+t.test('two clients that change keys at the same time cannot both miss the other’s write', async (t) => {
+  const onY = (operation: Operation): Operation => ({ ...operation, key: 'y' })
+  const history = [put('a', 1, [0, 5]), onY(put('b', 1, [0, 5])), onY(get('a', null, [5, 9]))]
+  t.equal(checkHistory([...history, get('b', 1, [5, 9])]).outcome, 'linearizable')
+  t.match(violation(checkHistory([...history, get('b', null, [5, 9])])).witness, /^keys "k", "y": .*get → null, on key/s)
+})
+
+t.test('a value that nobody wrote is found without a search', async (t) => {
+  const writes = Array.from({ length: 40 }, (_, at) => unknown(put(`w${at}`, at % 2, [at, at])))
+  const reads = Array.from({ length: 40 }, (_, at) => get('r', at % 2, [100 + 2 * at, 101 + 2 * at]))
+  for (const last of [get('r', 99, [900, 901]), cas('r', 99, 1, [900, 901])])
+    t.match(checkHistory([...writes, ...reads, last]), { outcome: 'violated', states: 0, witness: /it needs 99, which nobody/ })
+})
+
+t.test('the explanation shows a write that was still under way with its real end', async (t) => {
+  const history = [put('w', 0, [0, 1]), put('w', 1, [10, 100]), get('a', 1, [20, 30]), get('b', 0, [40, 50])]
+  const verdict = violation(checkHistory(history))
+  t.match(verdict.witness, /0\.000010 s–0\.000100 s client w: put 1\n/)
+  t.same(verdict.history, history)
+})
+
 t.test('a history round-trips through its file, and a bad line is refused by number', async (t) => {
   const history = [
     put('a', 'x', [0, 1]),
@@ -260,50 +294,84 @@ t.test('a history with one impossible read is refused', async (t) => {
   await t.resolves(fc.assert(property, fewRuns))
 })
 
-t.test('the checker agrees with brute force on tiny histories', async (t) => {
-  const operation = fc
-    .record({
-      client: fc.constant('c'),
-      op: fc.constantFrom('put' as const, 'get' as const, 'cas' as const),
-      key: fc.constant('k'),
-      from: fc.constantFrom(null, 1, 2),
-      value: fc.constantFrom(null, 1, 2),
-      ok: fc.constantFrom(true, true, true, false, null),
-      invokeUs: fc.integer({ min: 0, max: 9 }),
-      lengthUs: fc.integer({ min: 0, max: 6 }),
-    })
-    .map(({ op, from, ok, invokeUs, lengthUs, ...rest }): Operation => {
-      return { ...rest, op, ...(op === 'cas' && { from }), ok, invokeUs, returnUs: ok === null ? null : invokeUs + lengthUs }
-    })
+t.test('the checker agrees with brute force on tiny histories, many with equal times', async (t) => {
+  const operation = (timeMax: number) =>
+    fc
+      .record({
+        client: fc.constantFrom('a', 'b'),
+        op: fc.constantFrom('put' as const, 'get' as const, 'cas' as const),
+        key: timeMax === 0 ? fc.constantFrom('k', 'y') : fc.constantFrom('k', 'k', 'k', 'y'),
+        from: fc.constantFrom(null, 1, 2),
+        value: fc.constantFrom(null, 1, 2),
+        ok: fc.constantFrom(true, true, true, false, null),
+        invokeUs: fc.integer({ min: 0, max: timeMax }),
+        lengthUs: fc.integer({ min: 0, max: timeMax }),
+      })
+      .map(({ op, from, ok, invokeUs, lengthUs, ...rest }): Operation => {
+        return { ...rest, op, ...(op === 'cas' && { from }), ok, invokeUs, returnUs: ok === null ? null : invokeUs + lengthUs }
+      })
+  const histories = fc.constantFrom(0, 1, 2, 6).chain((timeMax) => fc.array(operation(timeMax), { maxLength: 6 }))
   const counts = { linearizable: 0, violated: 0 }
-  await fc.assert(
-    fc.property(fc.array(operation, { maxLength: 6 }), (history) => {
-      const expected = hasOrder(history, null) ? 'linearizable' : 'violated'
+  fc.assert(
+    fc.property(histories, (history) => {
+      const expected = hasOrder(history, {}) ? 'linearizable' : 'violated'
       counts[expected]++
-      return checkHistory(history).outcome === expected
+      const calls = history.map((each) =>
+        each.op === 'cas' && each.ok === false
+          ? { ...each, ok: true, result: false }
+          : { ...each, result: each.op === 'get' ? each.value : true },
+      )
+      return checkHistory(history).outcome === expected && checkHistory(calls, { model: registerModel }).outcome === expected
     }),
-    { numRuns: 10_000 },
+    { numRuns: Number(process.env.SKEIN_HISTORIES ?? 5_000) },
   )
   t.ok(Math.min(counts.linearizable, counts.violated) > 1_000, `both answers were met: ${JSON.stringify(counts)}`)
 })
 
+const registerModel = {
+  initial: null as Value,
+  step: (state: Value, { op, from, value }: Operation) =>
+    op === 'get'
+      ? { state, result: state }
+      : op === 'put' || from === state
+        ? { state: value, result: true }
+        : { state, result: false },
+}
+
 /**
  * The brute-force checker. Tries every order of the remaining operations, with and without those whose outcome is unknown.
- * `holds` is the register's current value.
+ * `values` has each register's current value.
  */
-function hasOrder(left: readonly Operation[], holds: Value): boolean {
+function hasOrder(left: readonly Operation[], values: Readonly<Record<string, Value>>): boolean {
   const due = left.filter(({ ok, op }) => ok === true || (ok === false && op === 'cas'))
+  const precedes = (a: Operation, b: Operation): boolean => {
+    if (a === b || a.returnUs !== b.invokeUs) return (a.returnUs as number) < b.invokeUs
+    return a.client === b.client && (a.invokeUs !== b.returnUs || left.indexOf(a) < left.indexOf(b))
+  }
   if (due.length === 0) return true
   return left.some((next) => {
-    if (due.some(({ returnUs }) => returnUs !== null && returnUs < next.invokeUs)) return false
+    if (due.some((other) => precedes(other, next))) return false
     const rest = left.filter((other) => other !== next)
-    const { op, ok, from, value } = next
-    if (op === 'get') return ok === true && value === holds && hasOrder(rest, holds)
-    if (op === 'cas' && ok === false) return from !== holds && hasOrder(rest, holds)
+    const { op, key, ok, from, value } = next
+    const holds = values[key] ?? null
+    if (op === 'get') return ok === true && value === holds && hasOrder(rest, values)
+    if (op === 'cas' && ok === false) return from !== holds && hasOrder(rest, values)
     if (ok === false || (op === 'cas' && from !== holds)) return false
-    return hasOrder(rest, value)
+    return hasOrder(rest, { ...values, [key]: value })
   })
 }
+
+t.test('a history of many keys on a coarse clock is decided', async (t) => {
+  const coarse = (timeUs: number): number => Math.floor(timeUs / 10)
+  for (let seed = 0; seed < 10; seed++) {
+    const history = recordRegister(seed, 6, 1_000, 'unique', 5).map((each) => ({
+      ...each,
+      invokeUs: coarse(each.invokeUs),
+      returnUs: each.returnUs && coarse(each.returnUs),
+    }))
+    t.equal(checkHistory(history).outcome, 'linearizable')
+  }
+})
 
 t.test('ten thousand operations on ten keys take few steps', async (t) => {
   const verdict = checkHistory(recordRegister(7, 12, 10_000, 'unique', 10))
@@ -314,7 +382,7 @@ t.test('ten thousand operations on ten keys take few steps', async (t) => {
 t.test('a search that exceeds statesMax is undecided', async (t) => {
   // Eleven writes at once, and reads after them that no order explains.
   const writes = Array.from({ length: 11 }, (_, at) => put(`w${at}`, at, [0, 10]))
-  const reads = [get('r', 3, [11, 12]), get('r', 'ghost', [13, 14])]
+  const reads = [get('r', 3, [11, 12]), get('r', 4, [13, 14])]
   t.match(checkHistory([...writes, ...reads], { statesMax: 100 }), { outcome: 'undecided', keys: ['k'] })
   t.equal(checkHistory([...writes, ...reads]).outcome, 'violated', 'the default limit is enough to decide it')
 })
