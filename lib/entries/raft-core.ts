@@ -22,6 +22,7 @@ export {
 export { checkInvariants } from '../raft/core/invariants.js'
 export type { Moment } from '../raft/core/lease.js'
 export { MemoryStorage, type MemoryStorageStart } from '../raft/core/memory-storage.js'
+export { decodeMessage, encodeMessage } from '../raft/core/message-text.js'
 export {
   isLocalType,
   isResponseType,

@@ -34,7 +34,13 @@ export class MemoryStorage implements Storage {
     })
     const { hardState, snapshot, entries = [] } = start
     this.#hardState = hardState ?? null
-    this.#snapshot = snapshot ?? { index: 0, term: 0, confState: EMPTY_CONF, data: new Uint8Array(0) }
+    this.#snapshot = {
+      index: 0,
+      term: 0,
+      data: new Uint8Array(0),
+      ...snapshot,
+      confState: { ...EMPTY_CONF, ...snapshot?.confState },
+    }
     this.#baseTerm = this.#snapshot.term
     this.#entries = new EntryPages(this.#snapshot.index + 1)
     this.append(entries)

@@ -1,4 +1,3 @@
-import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import { rejectAsync, warnProcess } from '../../base/user-code.js'
 import { isLastVoter, votesAlone } from './campaign.js'
@@ -35,6 +34,8 @@ import { type BasicStatus, basicStatusOf, type RaftStatus, statusOf } from './st
 
 type Draft<T> = { -readonly [Key in keyof T]: T[Key] }
 
+const nothingToStore = { entries: [] }
+
 /**
  * One peer of a consensus group, as a function of its inputs: tick, step and propose go in; `ready` says what to do.
  *
@@ -65,6 +66,8 @@ export class RawNode {
   #lastHardState: HardState
   /** Synchronous storage: messages to this peer itself, stepped when `advance` is called. */
   #onAdvance: Message[] = []
+  /** Synchronous storage: what the caller must store before `advance`. */
+  #toStore: Pick<Ready, 'snapshot' | 'entries'> = nothingToStore
 
   /**
    * Creates a follower from the state in `options.storage`.
@@ -159,6 +162,7 @@ export class RawNode {
       if (m.term === 0 && !isTermless(m.type)) {
         throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${m.type} from ${m.from}: expected a term from 1, got 0`, { path: 'term' })
       }
+      rejectLostBytes(m)
       if (isResponseType(m.type) && this.raft.tracker.get(m.from) === undefined) throw ErrStepPeerNotFound
     }
     this.raft.step(m)
@@ -252,9 +256,13 @@ export class RawNode {
     )
   }
 
-  /** Returns the pending work. The caller must carry out all of it. */
+  /**
+   * Returns the pending work. The caller must carry out all of it.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION if `advance` is due
+   */
   ready(): Ready {
-    assert(this.#onAdvance.length === 0, 'a Ready is advanced before the next one')
+    if (this.#onAdvance.length > 0)
+      throw forgottenStep('ready(): the last Ready is still open. Carry it out, and call advance() before the next ready()')
     const { raft } = this
     const { log } = raft
     const hardState = raft.hardState
@@ -283,12 +291,34 @@ export class RawNode {
     return ready
   }
 
-  /** Synchronous storage only: the last Ready has been carried out. */
+  /**
+   * Synchronous storage only: the last Ready has been carried out.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the storage lacks its entries or its snapshot
+   */
   advance(): void {
-    assert(!this.#isAsync, 'with asynchronous storage, responses take the place of advance')
+    if (this.#isAsync)
+      throw forgottenStep("advance(): with asyncStorageWrites, step each storage message's responses instead, once it is done")
+    this.#checkStored()
     const steps = this.#onAdvance
     this.#onAdvance = []
     for (const m of steps) this.raft.step(m)
+  }
+
+  /** The core is about to drop its own copies, so a missing write would fail much later, and far from its cause. */
+  #checkStored(): void {
+    const { storage } = this.raft.options
+    const { snapshot, entries } = this.#toStore
+    const last = entries.at(-1)
+    if (snapshot !== undefined && storage.firstIndex() <= snapshot.index)
+      throw forgottenStep(
+        `advance(): the storage lacks the snapshot at ${snapshot.index}. Call storage.applySnapshot(ready.snapshot) first`,
+      )
+    if (
+      last !== undefined &&
+      (storage.lastIndex() < last.index || (storage.firstIndex() <= last.index && storage.term(last.index) !== last.term))
+    )
+      throw forgottenStep(`advance(): the storage lacks entry ${last.index}. Call storage.append(ready.entries) first`)
+    this.#toStore = nothingToStore
   }
 
   /** Asynchronous storage: attaches the messages that depend on a write to that write, for delivery when it completes. */
@@ -317,6 +347,7 @@ export class RawNode {
     const { id } = this.raft
     const messages = ready.messages as Message[]
     for (const m of afterAppend) (m.to === id ? this.#onAdvance : messages).push(m)
+    this.#toStore = ready
     const written = this.#writtenMessage(ready)
     if (written !== undefined) this.#onAdvance.push(written)
     if (ready.committedEntries.length > 0) this.#onAdvance.push(appliedMessage(id, ready.committedEntries))
@@ -372,4 +403,16 @@ function claimStorage({ id, storage }: RaftOptions): void {
       `RawNode: storage: node ${user} uses it, and would overwrite the log and the vote of node ${id}; give each its own`,
     )
   storageUsers.set(storage, id)
+}
+
+function forgottenStep(message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `RawNode.${message}`, { what: 'RawNode' })
+}
+
+/** A trip through JSON spoils all bytes of a message, so one entry tells. */
+function rejectLostBytes({ type, from, entries, context, snapshot }: Message): void {
+  const bytes = entries[0]?.data ?? snapshot?.data ?? context
+  if (bytes === null || bytes === undefined || ArrayBuffer.isView(bytes)) return
+  const message = `${type} from ${from}: its data is no Uint8Array. To send messages as text, use encodeMessage and decodeMessage`
+  throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: 'data' })
 }

@@ -60,7 +60,7 @@ t.test('a Ready holds what is new, once [RawNodeConsumeReady]', (t) => {
   t.equal(first.entries.length, 1)
   t.equal(first.softState, undefined)
   leader.storage.append(first.entries)
-  t.throws(() => leader.node.ready(), { name: 'SkeinBug' }, 'not before advance')
+  t.throws(() => leader.node.ready(), { code: 'ERR_SKEIN_PRECONDITION' }, 'not before advance')
   leader.node.advance()
   const second = leader.node.ready()
   t.same([second.entries.length, second.committedEntries.length], [0, 1])
@@ -72,7 +72,7 @@ t.test('a Ready holds what is new, once [RawNodeConsumeReady]', (t) => {
 
 t.test('with asynchronous storage advance is a mistake', (t) => {
   const { node } = asyncPeer(1)
-  t.throws(() => node.advance(), { name: 'SkeinBug' })
+  t.throws(() => node.advance(), { code: 'ERR_SKEIN_PRECONDITION' })
   t.end()
 })
 
