@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { SkeinError } from '../../base/errors.js'
@@ -42,15 +43,22 @@ export class TopLevelGlobals implements GlobalsProvider {
 /** Imports the student's file, whose path has no symbolic links. */
 export async function loadSubmission(path: string): Promise<StudentRaft | RuleViolation> {
   const source = pathToFileURL(path).href
-  let exported: { readonly Raft?: unknown; readonly default?: { readonly Raft?: unknown } }
+  const classes: unknown[] = []
   try {
-    exported = await import(source).catch((error: unknown) => importAsModule(path, source, error))
+    for (const suffix of ['', '#reloaded']) {
+      // A CommonJS file is cached by its path, whatever the URL.
+      delete createRequire(source).cache[path]
+      const exported: { readonly Raft?: unknown; readonly default?: { readonly Raft?: unknown } } = await import(
+        source + suffix
+      ).catch((error: unknown) => importAsModule(path, source + suffix, error))
+      classes.push(exported.Raft ?? exported.default?.Raft ?? exported.default)
+    }
   } catch (error) {
     const line = error instanceof SyntaxError ? lineOfSyntaxError(path) : undefined
     return { property: 'load', message: showError(error, source) + (line === undefined ? '' : `, at ${basename(path)}:${line}`) }
   }
-  const Raft = exported.Raft ?? exported.default?.Raft ?? exported.default
-  if (typeof Raft === 'function') return { Raft: Raft as StudentRaft['Raft'], source }
+  const [Raft, Reloaded] = classes as (StudentRaft['Raft'] | undefined)[]
+  if (typeof Raft === 'function' && typeof Reloaded === 'function') return { Raft, Reloaded, source }
   return { property: 'load', message: 'the file exports no class. Expected: export class Raft { … }' }
 }
 

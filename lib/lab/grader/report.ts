@@ -23,6 +23,7 @@ export const gradedProperties = {
   'election-timeout': 'Election timeout: a server that has no leader and grants no vote starts an election (§5.2)',
   'timer-reset': 'Timer reset: a server starts no election while it hears its leader or grants votes (§5.2)',
   compaction: 'Log compaction: a snapshot replaces the entries that it covers (§7)',
+  'outside-state': 'Persistent state: only what a server has stored survives its crash (Figure 2)',
   liveness: 'Liveness: a majority on a healthy network keeps a leader, and applies new commands (§2)',
   interface: 'The file follows the interface that the starter describes',
   load: 'The file can be loaded',

@@ -20,6 +20,8 @@ import { activityOf, type StudentActivity, type StudentRaft } from './student-ra
 import { RunViolations, runEnded } from './violations.js'
 
 export interface SimulationOptions extends RaftBehavior {
+  /** The class of a server that has restarted. Default: the subject's. */
+  readonly Restarted?: StudentRaft['Raft'] | undefined
   readonly subject: StudentRaft
   readonly seed: number
   readonly size: number
@@ -236,7 +238,8 @@ export class GraderSimulation {
     this.#instances.set(id, instance)
     this.#reactions.set(id, new ReactionChecker(id, instance, this.options, this.violations))
     this.#call(id, 'constructor', () => {
-      instance.raft = new this.options.subject.Raft(this.#host(id, instance))
+      const { subject, Restarted = subject.Raft } = this.options
+      instance.raft = new (this.checker.of(id).restarts > 0 ? Restarted : subject.Raft)(this.#host(id, instance))
     })
   }
 

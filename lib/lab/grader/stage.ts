@@ -33,6 +33,8 @@ const searchCostMax = 100_000
 const shrinkCostMax = 300_000
 /** More entries than a common batch holds. */
 const longBacklog = 300
+/** This many seeds are played again, with restarted servers that share no variable with their earlier selves. */
+const reloadedSeeds = 20
 const storyStepsMax = 60
 const traceStepsMax = 6_000
 const safetyProperties: readonly GradedProperty[] = [
@@ -92,7 +94,18 @@ export function runStage(subject: StudentRaft, request: StageRequest, onFailure?
       return failedWith(stage, { property: 'flood', message }, seed)
     }
   }
+  const { Reloaded } = subject
+  for (let seed = seeds.from; Reloaded && hasCrashes(stage) && seed < Math.min(end, seeds.from + reloadedSeeds); seed++) {
+    // These seeds have passed, so only the module-level variables of the restarted servers can make them fail.
+    if (clarity(playSeed(subject, stage, seed, { ...behavior, Restarted: Reloaded }, undefined)) === 0) continue
+    const message = 'a server that restarts relies on a module-level or static variable, which a real crash would erase'
+    return { ...failedWith(stage, { property: 'outside-state', message }, seed), ...trace }
+  }
   return { stage, passed: true, failure: null, ...trace }
+}
+
+function hasCrashes(stage: GraderStage): boolean {
+  return stage === 'persistence' || stage === 'snapshots'
 }
 
 /** Measures the election timeout and detects pre-vote, from when an isolated server sends a request and what it sends. */
@@ -135,7 +148,7 @@ function playSeed(
   subject: StudentRaft,
   stage: GraderStage,
   seed: number,
-  habits: RaftBehavior,
+  habits: RaftBehavior & Pick<SimulationOptions, 'Restarted'>,
   story: StoryWriter | undefined,
 ): Run {
   const { scenario, round } = scenarioOf(stage, seed)
@@ -146,7 +159,7 @@ function playSeed(
     depth: stage === 'election' ? 'terms' : 'logs',
     ...habits,
     endsAt: 'damage',
-    hasCrashes: stage === 'persistence' || stage === 'snapshots',
+    hasCrashes: hasCrashes(stage),
     ...(story && { story }),
   })
   const director = new ScenarioDirector(sim, randomStreamFor(seed, 0), round)

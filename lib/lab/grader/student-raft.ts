@@ -22,6 +22,8 @@ export function activityOf(method: string): StudentActivity {
 /** A student's Raft. */
 export interface StudentRaft {
   readonly Raft: new (host: object) => object
+  /** The same class from a second evaluation of the file, which has its own module-level variables. */
+  readonly Reloaded?: StudentRaft['Raft']
   /** The URL of its file, as stack traces show it. */
   readonly source: string
   /** Runs before every call of its code, so that another thread can say where the code hangs. */

@@ -43,6 +43,18 @@ t.test('the packaged command passes a correct Raft, also in a folder of CommonJS
   })
 })
 
+t.test('state that survives a crash in a variable of the module does not pass', slow, async (t) => {
+  const cheat = edited(
+    `const kept = new Map()\n${plain}`,
+    ['Object.assign(this, host.load())', 'if (host.load()) Object.assign(this, JSON.parse(kept.get(host.id) ?? "{}"))'],
+    ['this.host.store({', 'kept.set(this.host.id, JSON.stringify({'],
+    ['snapshot })\n', 'snapshot })); this.host.store({})\n'],
+  )
+  const dir = t.testdir({ 'raft.mjs': cheat, 'raft.cjs': `${cheat.replace('export class', 'class')}\nmodule.exports = { Raft }` })
+  for (const file of ['raft.mjs', 'raft.cjs'])
+    t.match(await lab(dir, 'check', file, '--stage', 'persistence', '--seeds', '2'), { code: 1, out: /module-level or static/ })
+})
+
 t.test('a file in UTF-16, as PowerShell writes it, is graded, and its syntax errors have their line', slow, async (t) => {
   const wide = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')
   const dir = t.testdir({ 'raft.mjs': wide(plain), 'broken.mjs': wide('// one\nexport class Raft { ) }\n') })
