@@ -4,7 +4,13 @@
  */
 
 export { type CheckName, claims, type RunCounts, SimViolation } from '../lab/sim/checks.js'
-export { FAILOVER_TICKS_MAX, type FailoverOptions, type Incident, simulateFailover } from '../lab/sim/failover.js'
+export {
+  FAILOVER_TICKS_MAX,
+  type FailoverOptions,
+  type FailoverVerdict,
+  type Incident,
+  simulateFailover,
+} from '../lab/sim/failover.js'
 export type { Value } from '../lab/sim/linearizability/history.js'
 export {
   type CheckOptions,

@@ -10,7 +10,7 @@ import type { RaftId } from '../../raft/core/state.js'
 import { RaftSim, type Verdict, violatedVerdict } from './raft-sim.js'
 import type { SimHooks } from './sim-context.js'
 import type { SimNode } from './sim-node.js'
-import { checkedOptions, oneOf, resultFields } from './sim-options.js'
+import { checkedOptions, invalid, oneOf, resultFields } from './sim-options.js'
 import { randomStreamFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
 
 /**
@@ -18,10 +18,11 @@ import { randomStreamFor, type SimPlan, TICK, withoutFaults } from './sim-plan.j
  * - broken-link: a link fails permanently in one or both directions. Either end may get a false report of the other's death.
  * - sleeper: a follower repeatedly pauses for several election timeouts.
  * - leader-dies: the leader's process dies and the other nodes are notified.
+ * - leader-vanishes: the leader dies and nobody is notified, so the others wait for their election timeouts.
  */
-export type Incident = 'broken-link' | 'sleeper' | 'leader-dies'
+export type Incident = 'broken-link' | 'sleeper' | 'leader-dies' | 'leader-vanishes'
 
-const incidents: readonly Incident[] = ['broken-link', 'sleeper', 'leader-dies']
+const incidents: readonly Incident[] = ['broken-link', 'sleeper', 'leader-dies', 'leader-vanishes']
 
 /** The seed and the incident of one simulated change of leader. */
 export interface FailoverOptions {
@@ -29,12 +30,20 @@ export interface FailoverOptions {
   readonly seed: number
   /** The one fault of the run. */
   readonly incident: Incident
+  /** The election timeout in ticks, from 3. Default: a few, by the seed, or 100 for `leader-dies`. */
+  readonly electionTicks?: number | undefined
   /** Hooks that inject bugs or substitute another Raft core. */
   readonly hooks?: SimHooks | undefined
   /** Called with one line for each event. */
   readonly trace?: ((line: string) => void) | undefined
   /** Probability that a resumed node processes all missed ticks before reading a message. Default 1. */
   readonly hastyTimersRate?: number | undefined
+}
+
+/** The verdict on one incident. */
+export type FailoverVerdict = Verdict & {
+  /** If the leader was lost and replaced: the ticks until the next leader's first commit. */
+  readonly failoverTicks?: number
 }
 
 /** Maximum ticks from a leader's death to the next leader's first commit. Usually two, more with late reports or split votes. */
@@ -48,20 +57,23 @@ const PROPOSE_EVERY = 20
 const FAILED_DIAL = 10
 
 /** Injects one incident and checks the outcome: the leader stays, or a dead leader is replaced quickly. */
-export function simulateFailover(options: FailoverOptions): Verdict {
-  warnOfUnknownOptions('simulateFailover', options, ['seed', 'incident', 'hooks', 'trace', 'hastyTimersRate'], {
-    ignored: resultFields,
+export function simulateFailover(options: FailoverOptions): FailoverVerdict {
+  warnOfUnknownOptions('simulateFailover', options, ['seed', 'incident', 'electionTicks', 'hooks', 'trace', 'hastyTimersRate'], {
+    ignored: [...resultFields, 'failoverTicks'],
   })
-  const { seed, incident, hooks = {}, trace, hastyTimersRate = 1 } = options
+  const { seed, incident, electionTicks, hooks = {}, trace, hastyTimersRate = 1 } = options
   checkedOptions({ seed, hooks })
   oneOf('incident', [incident], incidents)
+  if (electionTicks !== undefined && !(Number.isInteger(electionTicks) && electionTicks >= 3 && electionTicks <= 10_000))
+    throw invalid('electionTicks', 'a whole number from 3 to 10,000', electionTicks)
   const random = randomStreamFor(seed, 8)
   const nodes = pick(random, [3, 3, 5]) ?? 3
-  const adjust = (plan: SimPlan): SimPlan => steady(plan, nodes, incident)
+  const adjust = (plan: SimPlan): SimPlan => steady(plan, nodes, incident, electionTicks)
   const sim = new RaftSim({ seed, hooks, adjust, ...(trace === undefined ? {} : { trace }) })
   try {
     for (const node of sim.nodes) node.start()
     const leader = runUntilSettled(sim)
+    let failoverTicks: number | undefined
     switch (incident) {
       case 'broken-link':
         breakLink(sim, leader, random)
@@ -70,20 +82,33 @@ export function simulateFailover(options: FailoverOptions): Verdict {
         pauseFollowerRepeatedly(sim, leader, random, hastyTimersRate)
         break
       case 'leader-dies':
-        killLeader(sim, leader)
+      case 'leader-vanishes':
+        failoverTicks = killLeader(sim, leader, incident)
     }
-    return { outcome: 'held', seed, step: sim.step, counts: sim.checks.counts }
+    return {
+      outcome: 'held',
+      seed,
+      step: sim.step,
+      counts: sim.checks.counts,
+      ...(failoverTicks !== undefined && { failoverTicks }),
+    }
   } catch (error) {
     return violatedVerdict(seed, sim.step, error)
   }
 }
 
 /** A group with default settings and no faults. */
-function steady(plan: SimPlan, nodes: number, incident: Incident): SimPlan {
+function steady(plan: SimPlan, nodes: number, incident: Incident, electionTicks: number | undefined): SimPlan {
   const { core } = plan
   // Long enough that the death report triggers the election before any timeout does.
-  const electionTick = incident === 'leader-dies' ? LONG_ELECTION_TICKS : Math.max(core.electionTick, 5)
-  return { ...withoutFaults(plan), nodes, core: { ...core, electionTick, preVote: true, checkQuorum: true, votePromise: 0 } }
+  const electionTick = electionTicks ?? (incident === 'leader-dies' ? LONG_ELECTION_TICKS : Math.max(core.electionTick, 5))
+  const unnoticed = incident === 'leader-vanishes' && { refusalRate: 0 }
+  return {
+    ...withoutFaults(plan),
+    ...unnoticed,
+    nodes,
+    core: { ...core, electionTick, preVote: true, checkQuorum: true, votePromise: 0 },
+  }
 }
 
 /** Runs until all nodes follow one leader and have caught up. */
@@ -153,7 +178,9 @@ function checkLeaderKept(sim: RaftSim, leader: SimNode, disturb: () => void): vo
   if (sim.checks.lastCommitted === before) sim.checks.fail('leader-kept', `${leader.id} leads on and commits nothing`)
 }
 
-function killLeader(sim: RaftSim, leader: SimNode): void {
+/** Returns the ticks until the next leader's first commit. */
+function killLeader(sim: RaftSim, leader: SimNode, incident: Incident): number {
+  const ticksMax = incident === 'leader-dies' ? FAILOVER_TICKS_MAX : ELECTIONS_WATCHED * sim.plan.core.electionTick
   const before = sim.checks.lastCommitted
   const { term } = leader.view
   const diedAt = sim.now
@@ -162,16 +189,17 @@ function killLeader(sim: RaftSim, leader: SimNode): void {
   let nextDial = sim.now
   while (!isReplaced()) {
     // The leader's last messages may arrive after the first report of its death. Each failed redial repeats the report.
-    if (sim.now >= nextDial) {
+    if (incident === 'leader-dies' && sim.now >= nextDial) {
       nextDial = sim.now + FAILED_DIAL
       for (const { id } of sim.nodes) {
         if (id !== leader.id) sim.after(sim.chance() * 3, { type: 'refused', node: id, by: leader.id })
       }
     }
     sim.next()
-    if (sim.now > diedAt + FAILOVER_TICKS_MAX * TICK) {
-      sim.checks.fail('quick-failover', `${leader.id} died, and after ${FAILOVER_TICKS_MAX} ticks nobody has taken its place`)
-      return
+    if (sim.now > diedAt + ticksMax * TICK) {
+      sim.checks.fail('quick-failover', `${leader.id} died, and after ${ticksMax} ticks nobody has taken its place`)
+      break
     }
   }
+  return (sim.now - diedAt) / TICK
 }

@@ -325,6 +325,8 @@ export class SimNode {
       const ready = core.ready()
       // A positive `votePromise` enables leases. A lease is timed from when the heartbeats were sent.
       if (this.#sim.plan.core.votePromise > 0) core.heartbeatsLeave(this.#clock.at(this.#sim.now))
+      if (ready.softState?.raftState === 'StateLeader')
+        this.#sim.trace?.(`      ${this.id} becomes the leader of term ${core.basicStatus().term}`)
       this.#sim.checks.ready(this.view, ready, this.#app.config)
       if (this.#crashesOnNextReady) {
         this.#crashInside(ready)

@@ -69,9 +69,25 @@ export function checkedOptions(options: SimOptions): SimOptions {
 /** Checks what `adjust` has made of a plan. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkedPlan(adjusted: SimPlan, plan: SimPlan): SimPlan {
   const missing = Object.entries(plan).find(([key, value]) => typeof value === 'object' && !adjusted?.[key as keyof SimPlan])
-  if (missing === undefined) return adjusted
+  if (missing === undefined) {
+    checkFields(adjusted, plan, 'plan')
+    return adjusted
+  }
   const got = typeof adjusted === 'object' && adjusted !== null ? `one without ${missing[0]}` : kindOf(adjusted)
   throw invalid('adjust', 'it to return the whole plan, as (plan) => ({ ...plan, nodes: 3 }) does', got)
+}
+
+/** A missing number would make the virtual time NaN, and the run endless. */
+function checkFields(adjusted: object, original: object, path: string): void {
+  for (const [name, was] of Object.entries(original)) {
+    const [value, at] = [Reflect.get(adjusted, name) as unknown, `${path}.${name}`]
+    if (value === undefined) throw invalid('adjust', `it to keep ${at}, as { ...${path}, … } does`, value)
+    if (typeof was === 'object') checkFields(value as object, was as object, at)
+    if (typeof was !== 'number' || name === 'seed') continue
+    const max = name.endsWith('Rate') ? 1 : Number.POSITIVE_INFINITY
+    if (!(typeof value === 'number' && value >= 0 && value <= max))
+      throw invalid('adjust', `${at} to be ${max === 1 ? 'a probability from 0 to 1' : 'a number from 0'}`, value)
+  }
 }
 
 export function oneOf<Name>(option: string, names: readonly Name[], known: readonly unknown[]): readonly Name[] {
@@ -79,7 +95,7 @@ export function oneOf<Name>(option: string, names: readonly Name[], known: reado
   return names
 }
 
-function invalid(option: string, expected: string, got: unknown): SkeinError {
+export function invalid(option: string, expected: string, got: unknown): SkeinError {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `simulate: ${option}: expected ${expected}, got ${String(got)}`, {
     option,
     got,

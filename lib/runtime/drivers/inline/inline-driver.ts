@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { assert } from '../../../base/assert.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
@@ -188,5 +189,8 @@ class InlineUnit implements Unit {
 function endOf(code: unknown): UnitEnd {
   if (code === undefined) return { code: 0 }
   if (typeof code === 'number' && Number.isInteger(code) && code >= 0 && code <= 255) return { code }
-  return { code: 1, why: `the function returned ${messageOf(code)}; expected a whole number from 0 to 255, or nothing` }
+  return {
+    code: 1,
+    why: `the function returned ${inspect(code, { depth: 0, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 80 })}; expected a whole number from 0 to 255, or nothing`,
+  }
 }

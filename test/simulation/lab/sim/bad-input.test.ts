@@ -66,4 +66,10 @@ t.test("an error in the user's own code is not blamed on the core", async (t) =>
   t.has(simulate({ seed: 1, trace: fail }), { check: 'hook-threw', message: 'trace threw: a typo' })
   t.throws(() => simulate({ seed: 1, adjust: (() => ({ nodes: 3 })) as never }), { message: /adjust: .*got one without/ })
   t.throws(() => simulate({ seed: 1, adjust: (() => {}) as never }), { message: /adjust: expected .*plan/ })
+  t.throws(() => simulate({ seed: 1, adjust: (plan) => ({ ...plan, network: { lossRate: 0.3 } as never }) }), {
+    message: /keep plan\.network\.duplicateRate/,
+  })
+  t.throws(() => simulate({ seed: 1, adjust: (plan) => ({ ...plan, network: { ...plan.network, lossRate: 30 } }) }), {
+    message: /plan\.network\.lossRate to be a probability/,
+  })
 })

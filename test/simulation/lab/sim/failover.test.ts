@@ -14,6 +14,7 @@ import { RawNode } from '../../../../lib/raft/core/index.js'
 const failedOnce: Readonly<Record<Incident, readonly number[]>> = {
   'broken-link': [],
   sleeper: [],
+  'leader-vanishes': [],
   // 3: a heartbeat arrived after the death report. 5: votes stayed split. 902: a node deposed the leader it had just voted for.
   'leader-dies': [3, 5, 462, 902, 1361],
 }
@@ -52,4 +53,15 @@ t.test('a dead leader is replaced within a few ticks of the report, regardless o
   // If the nodes ignore the death reports, every seed fails.
   t.equal(failures('leader-dies', 10, { hooks: { evidence: 'ignored' } }).length, 10 + failedOnce['leader-dies'].length)
   t.end()
+})
+
+t.test('a leader that vanishes is replaced after the election timeout', async (t) => {
+  for (const electionTicks of [10, 50]) {
+    const lines: string[] = []
+    const trace = (line: string) => void lines.push(line)
+    const { failoverTicks = 0 } = simulateFailover({ seed: 1, incident: 'leader-vanishes', electionTicks, trace })
+    t.ok(failoverTicks >= electionTicks - 2 && failoverTicks < 5 * electionTicks, `${failoverTicks} ticks`)
+    t.equal(lines.filter((line) => line.includes('becomes the leader')).length, 2)
+  }
+  t.throws(() => simulateFailover({ seed: 1, incident: 'leader-vanishes', electionTicks: 1 }), { message: /electionTicks/ })
 })
