@@ -1,7 +1,7 @@
 /**
  * Backs up project files: the host paths of a Compose-mode stack's project that its services mount read-only. The leader decides
  * which to save, and reads them from the stack's node. Unreadable files of a stack that is up are listed as a problem. Those of
- * a stack that is down make the backup incomplete. A project's Compose files are read in the same way.
+ * a stack that is down make the backup incomplete, and so do unreadable Compose files.
  */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
@@ -76,10 +76,10 @@ export async function findComposeFiles(deps: FeatureDeps, of: StackRef): Promise
   const project = projectsIn(view).find(({ stack }) => stackKey(stack) === stackKey(of))
   if (project === undefined) return []
   const node = view.nodeByName(project.stack.node)
-  // A stack of processes may be on a node without an engine.
-  if (node?.state === 'ready' && absenceOf(node) !== undefined) return []
-  const absence = node === undefined ? `${project.stack.node} is gone` : absenceOf(node)
-  if (node === undefined || absence !== undefined) throw transferError(absence ?? '')
+  // The files of a removed node are lost already, and a stack of processes may be on a node without an engine.
+  if (node === undefined || (node.state === 'ready' && absenceOf(node) !== undefined)) return []
+  const absence = absenceOf(node)
+  if (absence !== undefined) throw transferError(absence)
   return await presentFiles(deps, node.id, project.composePaths)
 }
 

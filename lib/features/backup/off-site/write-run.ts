@@ -219,7 +219,7 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
     ...(files.length > 0 && { files }),
     ...(compose.files.length > 0 && { composeFiles: compose.files }),
     withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
-    missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)).concat(lacking),
+    missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)).concat(lacking, compose.lacking),
     leftOut: [...leftOutBy(second), ...unsaved],
     ...(skipped && { skipped }),
     warnings: [...warnings, ...omissions, ...compose.warnings],
@@ -268,16 +268,18 @@ async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, plann
   return { files, unsaved, lacking, omissions }
 }
 
-/** No task needs these files, so one that cannot be read causes only a warning. */
+/** Without these files, `skein compose` would not work after a rebuild. So one that cannot be read makes the run incomplete. */
 async function saveComposeFiles(deps: BackupRunDeps, writer: ObjectWriter, projects: NonNullable<RunPlan['projects']>) {
   const [files, warnings] = [[] as SavedFiles[], [] as string[]]
+  const lacking: BackupManifest['missing'][number][] = []
   for (const { services, ...of } of projects) {
-    const label = labelOf({ ...of, name: of.stack })
+    const name = `the Compose files of ${of.stack}`
+    const lacks = (why: string) => lacking.push({ binding: name, ...inNamespace(of.namespace), name, why })
     const head = () => headOf('backups.run', { signal: deps.signal, deadlineMs: 120_000 })
     const paths = await readWithRetries(deps, writer, () => deps.caller.call('backups.composeFiles', of, head())).catch(
       (error: unknown) => {
         throwIfAborted(deps.signal)
-        warnings.push(`the backup lacks the Compose files of ${label}: ${messageOf(error)}`)
+        lacks(messageOf(error))
         return []
       },
     )
@@ -288,9 +290,10 @@ async function saveComposeFiles(deps: BackupRunDeps, writer: ObjectWriter, proje
       paths.map((path) => ({ ...of, path, services, mounts })),
     )
     files.push(...saved.files)
-    warnings.push(...saved.omissions, ...saved.unsaved.map(({ why }) => `the backup lacks a Compose file of ${label}: ${why}`))
+    warnings.push(...saved.omissions)
+    for (const { why } of saved.unsaved) lacks(why)
   }
-  return { files, warnings }
+  return { files, warnings, lacking }
 }
 
 async function saveGroup(

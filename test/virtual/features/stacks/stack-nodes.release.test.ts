@@ -236,6 +236,14 @@ for (const isDown of [false, true])
     t.match(await peer.rebuild.status(), { waiting: 0 })
   })
 
+t.test('a backup that cannot read the Compose files is incomplete', async (t) => {
+  const { client, first, target, lose } = await setUp(t, { web: base })
+  await first.stop()
+  await t.rejects(client.backups.run(target), rejected(/incomplete: it lacks the Compose files of shop/))
+  await lose()
+  await t.resolves(client.backups.run(target), 'the files of a removed node are not waited for')
+})
+
 t.test('a rebuild keeps the data of a survivor, and restores only what that has lost', async (t) => {
   const { client, h1, first, dir: project, target, data, contentsOf } = await setUp(t)
   await client.backups.run(target)
