@@ -6,8 +6,11 @@ import type { Store } from '../../protocol/store/store.js'
 const keysPerCommand = 1_000
 /** Keys that expire within this time share a command. A longer time lets keys outlive their `ttlMs` noticeably. */
 const gatherMs = 20
-/** The leader's time can jump ahead of a timer, for example after a suspend. */
-const sleepMsMax = 60_000
+/**
+ * The leader's time can jump ahead of a timer, for example after a suspend. Followers learn of that only from the next command,
+ * and return the expired keys until then.
+ */
+const sleepMsMax = 1_000
 
 /** The leader's controller that deletes `kv` keys whose time to live has run out. */
 export function keyExpiry(deps: ControllerDeps & { readonly store: Pick<Store, 'time'> }): Controller {
@@ -19,6 +22,7 @@ export function keyExpiry(deps: ControllerDeps & { readonly store: Pick<Store, '
     round({ view, submit }) {
       const [next] = view.keyLifetimes.expiring()
       nextAtMs = next?.expiresAtMs ?? Number.POSITIVE_INFINITY
+      if (next === undefined) return undefined
       const leftMs = nextAtMs - deps.store.time.now()
       if (leftMs > 0) return { againMs: Math.min(Math.max(leftMs, gatherMs), sleepMsMax) }
       return submit([{ op: 'kv.expire', count: keysPerCommand }]).then(() => ({ againMs: 0 }))

@@ -1,9 +1,11 @@
 /** Tests the reads of keys that a follower answers from its own tables, and the reads that it confirms for the leader. */
 import t from 'tap'
+import { silentLogger } from '../../../../lib/base/logger.js'
 import { pick, randomBelow, seededRandom } from '../../../../lib/base/random.js'
 import { createCache } from '../../../../lib/features/cache/index.js'
 import { checkHistory, type Operation } from '../../../../lib/lab/sim/linearizability/index.js'
-import { leaderOf, split, type TestNode } from '../../../cluster/test-nodes.js'
+import { bootstrapCluster, leaderOf, split, type TestNode } from '../../../cluster/test-nodes.js'
+import { network } from '../../network.js'
 import { clock, eventually, pass, startCluster } from '../../support.js'
 
 async function startThree(t: Parameters<typeof startCluster>[0]) {
@@ -75,6 +77,25 @@ t.test('no peer returns a key that expired while there was no leader', async (t)
   )
   for (const heal of heals) heal()
   t.same(await Promise.all(reads), Array(3).fill({ text: undefined }))
+})
+
+t.test('a follower soon stops returning a key that has expired by a jump of the leader’s clock', async (t) => {
+  // Each node reads `clock` once, and so gets a copy of its own.
+  const ownClocks = {
+    ...network,
+    get clock() {
+      return { ...clock }
+    },
+  }
+  const cluster = await bootstrapCluster(t, 3, 0, { network: ownClocks, options: { managers: 3, logger: silentLogger } })
+  const leader = await leaderOf(cluster)
+  const follower = cluster.managers.find((node) => node !== leader) as TestNode
+  await leader.peer.kv.put('k', 'v', { ttlMs: 40_000 })
+  await pass(5_000)
+  Object.assign(leader.network.clock, { wallMs: () => clock.wallMs() + 45_000 })
+  t.equal(await leader.peer.kv.getText('k'), undefined)
+  await pass(1_100)
+  t.equal(await follower.peer.kv.getText('k'), undefined)
 })
 
 t.test('a write on a follower succeeds about one election timeout after the leader falls silent', async (t) => {
