@@ -42,7 +42,10 @@ export interface RaftRunnerOptions {
   readonly random: Random
   /** Milliseconds per tick, which is also the time between heartbeats. Default 100. */
   readonly tickMs?: number | undefined
-  /** Ticks without a leader before asking for votes, from 3; each wait is drawn from [n, 2n). Default 10. */
+  /**
+   * Ticks without a leader before asking for votes, from 3. Followers take turns from tick n + 1; if that fails, each wait is
+   * drawn from [n, 2n). Default 10.
+   */
   readonly electionTicks?: number | undefined
   /** An idle group wakes less often: see IdlePace. Not for use with `leaseReads`. Default false. @internal */
   readonly restsWhenIdle?: boolean | undefined
