@@ -129,6 +129,10 @@ export const capabilities = {
   composeFiles: 11,
   /** A rebuild keeps the data of surviving nodes. */
   survivingData: 11,
+  /** Small writes of any kind share a call and a Raft command. */
+  batchedWrites: 11,
+  /** Counters that stop at a limit, for rate limits. */
+  cappedCounts: 11,
 } as const
 
 export type Capability = keyof typeof capabilities

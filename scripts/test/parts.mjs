@@ -12,7 +12,7 @@ const features = {
   docker: ['containers'],
   images: ['builds', 'registry', 'travel'],
   jobs: [],
-  kv: ['app-state', 'ephemeral-keys', 'user-keys', 'put-batcher'],
+  kv: ['app-state', 'ephemeral-keys', 'user-keys', 'write-batcher'],
   logs: [],
   namespaces: ['access-keys', 'tenants', 'model/tenants/isolation', 'paas'],
   ports: [],

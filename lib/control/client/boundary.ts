@@ -41,11 +41,13 @@ const warningCodes: Readonly<Record<string, WarningCode>> = {
 /** RPC methods on hot paths, whose results are not copied. They are numbers, or are decoded before the app sees them. */
 const uncopied: ReadonlySet<AnyMethod> = new Set<AnyMethod>([
   'cache.batch',
+  'claims.writes',
+  'kv.count',
   'kv.delete',
   'kv.increment',
   'kv.put',
-  'kv.puts',
   'kv.transaction',
+  'kv.writes',
   'lease',
   'leases.renew',
   'machines.propose',

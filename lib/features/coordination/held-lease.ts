@@ -11,6 +11,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
+import { numberedIds } from '../../model/apps/numbered-id.js'
 import type { ClaimGrant } from '../../protocol/contract/apps/leases.js'
 import type { MethodParams, MethodResult, UnaryMethod } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
@@ -39,6 +40,7 @@ export class HeldLease {
   readonly #deps: HolderDeps
   readonly #renewer: LeaseRenewal
   readonly #shared: SharedLeaseState
+  readonly #nextRequestId = numberedIds(() => makeId(this.#deps.random))
   #keyWrites = 0
   #keyWrittenMs = Number.NEGATIVE_INFINITY
 
@@ -145,7 +147,7 @@ export class HeldLease {
 
   #write<M extends UnaryMethod>(method: M, params: MethodParams<M>): Promise<MethodResult<M>> {
     const { caller, clock, random } = this.#deps
-    const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+    const head = { requestId: this.#nextRequestId(), deadlineMs: callDeadlineMs }
     const response = retry(
       () => caller.call(method, params as never, head),
       async (error, retries) => {

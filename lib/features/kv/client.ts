@@ -10,16 +10,16 @@ import { assert } from '../../base/assert.js'
 import { toBytes } from '../../base/bytes.js'
 import { type Clock, clockKey } from '../../base/clock.js'
 import { copyInput } from '../../base/copy.js'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import { sumBy } from '../../base/values/sum.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { roundUpMs, transactionBytesMax, transactionItemsMax, valueBytesMax } from '../../model/apps/kv.js'
-import { numberedIds } from '../../model/apps/put-run.js'
+import { numberedIds } from '../../model/apps/numbered-id.js'
 import { rejectBareNumber, rejectUndefinedCondition } from '../../model/option-mistakes.js'
-import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
-import { ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
+import type { CountingKV, KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
+import { countKey, ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -40,6 +40,8 @@ type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' 
 type WireWrite = MethodParams<'kv.transaction'>['writes'][number]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
+/** How long a cluster that lacks `kv.count` is not asked again. */
+const uncountedMs = 60_000
 
 export function kvClient({ caller, clock, coordinator, logger }: ClientDeps & WithCoordinator): Pick<Cluster, 'kv'> {
   return { kv: kvOver(caller, clock, (head) => coordinator.processLease(head), logger) }
@@ -50,11 +52,11 @@ export function kvOver(
   clock: Clock,
   processLease: ProcessLease | undefined,
   logger: Pick<Logger, 'warn'> = silentLogger,
-): KV & { readonly [clockKey]: Clock } {
+): KV & CountingKV & { readonly [clockKey]: Clock } {
   const ephemeralKeys = new EphemeralKeys(logger)
-  const nextPutId = numberedIds(nanoid)
+  const nextWriteId = numberedIds(nanoid)
   const order = new KeyOrder(clock)
-  const write = async <M extends 'kv.touch' | 'kv.delete' | 'kv.increment'>(
+  const write = async <M extends 'kv.touch' | 'kv.delete' | 'kv.increment' | 'kv.count'>(
     method: M,
     input: MethodParams<M>,
     head: CallHead,
@@ -93,7 +95,7 @@ export function kvOver(
     return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
   }
   const put = async (name: string, ...[key, value, o]: Parameters<KV['put']>): Promise<Version> => {
-    const head = headOf(name, o, putOptions, nextPutId)
+    const head = headOf(name, o, putOptions, nextWriteId)
     rejectBareNumber(name, o, 'ttlMs')
     rejectUndefinedCondition(name, o, 'ifVersion', "for a key that may be missing, write entry?.version ?? 'absent'")
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
@@ -109,8 +111,20 @@ export function kvOver(
     const head = headOf(name, o, ['stale'])
     return (await caller.call('kv.get', readParams('kv.get', { key, stale: o?.stale ?? false }, name), head)) ?? undefined
   }
+  let uncountedUntilMs = Number.NEGATIVE_INFINITY
   return {
     [clockKey]: clock,
+    async [countKey](count, o) {
+      if (clock.now() < uncountedUntilMs) return undefined
+      try {
+        return await write('kv.count', count, headOf('kv.count', o, [], nextWriteId), 'increment')
+      } catch (error) {
+        const isBelowLevel = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'upgrade-required'
+        if (!isBelowLevel && !isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+        uncountedUntilMs = clock.now() + uncountedMs
+        return undefined
+      }
+    },
     get: (key, o) => get('kv.get', key, o).then((entry) => entry && withPrintableValue(entry)),
     getText: async (key, o) => textOf((await get('kv.getText', key, o))?.value),
     getJson: async (key, o) => parseKvValue(key, textOf((await get('kv.getJson', key, o))?.value)),
@@ -123,7 +137,7 @@ export function kvOver(
       return await put('kv.putJson', key, jsonOf(value), o)
     },
     async touch(key, o) {
-      const head = headOf('kv.touch', o, ['ttlMs'])
+      const head = headOf('kv.touch', o, ['ttlMs'], nextWriteId)
       if (o?.ttlMs === undefined)
         throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
       return await write('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head)
@@ -131,7 +145,7 @@ export function kvOver(
     async delete(key, o, ...extra) {
       rejectBareNumber('kv.delete', o, 'ifVersion', extra)
       rejectUndefinedCondition('kv.delete', o, 'ifVersion', "skip the delete if the key was 'absent' when you read it")
-      await write('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
+      await write('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion'], nextWriteId))
     },
     list(prefix, o, ...extra) {
       return keyList(prefix, copyInput(o), async (params, head) => {
@@ -147,13 +161,13 @@ export function kvOver(
       return watchKeys(caller, clock, params, o?.signal)
     },
     onLost: (listener) => ephemeralKeys.onLost(listener),
-    transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
+    transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o, [], nextWriteId)),
     async increment(key, by = 1, o = undefined) {
       rejectBareNumber('kv.increment', o, 'ttlMs')
       return await write(
         'kv.increment',
         { key, by, ...(o?.ttlMs !== undefined && { ttlMs: roundUpMs(o.ttlMs) }) },
-        headOf('kv.increment', o, ['ttlMs']),
+        headOf('kv.increment', o, ['ttlMs'], nextWriteId),
         'increment',
       )
     },

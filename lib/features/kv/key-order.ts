@@ -84,7 +84,7 @@ export class KeyOrder {
       }
       const start = (): void => {
         leave()
-        // Only puts with equal deadlines are batched, so the rest is rounded down to hundredths of the deadline.
+        // Only writes with similar deadlines are batched, so the rest is rounded down to hundredths of the deadline.
         const restMs = Math.floor((100 * (endMs - this.#clock.now())) / deadlineMs) * (deadlineMs / 100)
         const rest = Number.isFinite(deadlineMs) ? { ...head, deadlineMs: Math.max(1, Math.floor(restMs)) } : head
         this.#send(lanes, kind, rest, send).then(resolve, reject)

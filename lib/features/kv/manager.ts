@@ -5,5 +5,5 @@ import { keyExpiry } from './key-expiry.js'
 
 /** The manager side of the key-value store: its RPC handlers, and the controller that deletes expired keys. */
 export function kvManager(deps: FeatureDeps) {
-  return managerFeature({ handlers: kvHandlers(deps.store, deps.writer), controllers: [() => keyExpiry(deps)] })
+  return managerFeature({ handlers: kvHandlers(deps.store), controllers: [() => keyExpiry(deps)] })
 }

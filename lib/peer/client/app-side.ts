@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import { setImmediate } from '../../base/timers.js'
 import { CallQueue } from '../../control/client/connection/call-queue.js'
-import { PutBatcher } from '../../control/client/connection/put-batcher.js'
+import { WriteBatcher } from '../../control/client/connection/write-batcher.js'
 import { callClockOf } from '../../features/coordination/deps.js'
 import type { Coordinator } from '../../features/coordination/index.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
@@ -58,7 +58,7 @@ export class AppSide implements LeaseHolders {
 
   constructor(deps: ApiDeps) {
     const clock = callClockOf(deps)
-    const caller = new CallQueue(new PutBatcher(deps.caller), clock)
+    const caller = new CallQueue(new WriteBatcher(deps.caller, clock), clock)
     this.#namespaces = new NamespaceApis({ ...deps, caller, busy: this.#busy })
     const { api, coordinator } = apiOver({ ...deps, caller, busy: this.#busy }, this.#namespaces.get)
     this.#calls = caller

@@ -166,11 +166,8 @@ async function findForeignSegments(path: string, { segments }: LogReport): Promi
 export interface LogOpener {
   readonly sealing: LogSealing | undefined
   readonly remedy: string
-  /**
-   * A batch of kv puts is stored in its first entry, and each later entry is only a marker. These are the keys of the markers
-   * still to be read.
-   */
-  keysLeft?: string[]
+  /** The operations of a run's writes whose entries are still to be read. The first entry of a run holds them all. */
+  writesLeft?: string[][]
 }
 
 const wrongKeyRemedy = 'put back the keys.json that was written with this log: that in the directory does not open it'
@@ -240,9 +237,10 @@ function entryLine(
 }
 
 function opsOf(entry: ReturnType<typeof decodeEntry>, opener: LogOpener): string[] {
-  if (entry !== 'next-put' && 'ops' in entry) return entry.ops.map(describeOp)
-  if (entry !== 'next-put') opener.keysLeft = [...entry.keys]
-  return [`kv.put ${opener.keysLeft?.shift() ?? ''}`]
+  if (entry !== 'next-write' && 'ops' in entry) return entry.ops.map(describeOp)
+  if (entry !== 'next-write')
+    opener.writesLeft = 'writes' in entry ? entry.writes.map(({ ops }) => ops.map(describeOp)) : entry.keys.map((key) => [`kv.put ${key}`])
+  return opener.writesLeft?.shift() ?? []
 }
 
 /** The operation and its target, such as `kv.put colour`. Values are omitted because they may be secrets. */

@@ -12,6 +12,9 @@ import type { CallLane } from './call.js'
 import type { NeededRole } from './principal.js'
 import { nothing } from './schemas.js'
 
+/** The methods that carry a batch of small writes. */
+export type BatchMethod = 'kv.writes' | 'claims.writes'
+
 export type AuditPolicy = 'changes' | 'always' | 'refusals'
 
 interface Signature<Schema, Result> {
@@ -104,8 +107,11 @@ interface Write<Params> {
   readonly isInLeaderMemory?: true
   /** The leader does not recognise a repeat, so only the caller may retry an attempt whose outcome is unknown. */
   readonly isSentOnce?: true
-  /** Its parameters are those of a put, and the caller's `PutBatcher` may send several in one call. */
-  readonly isPut?: true
+  /**
+   * The caller's `WriteBatcher` may send several in one call of `method`, which must have the same access rules, audit policy and
+   * lane. Without `isSmall`, every call is small enough.
+   */
+  readonly batch?: { readonly method: BatchMethod; isSmall?(params: Params): boolean }
   /** The response is a join token, which grants access to the cluster. With `replaced`, the call has changed the token. */
   readonly token?: 'shown' | 'replaced'
 }

@@ -7,7 +7,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { supports } from '../../model/capabilities.js'
-import type { CommandOutcome } from '../../model/command.js'
+import type { CommandOutcome, RequestIdentity } from '../../model/command.js'
 import { legacyDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
@@ -17,6 +17,7 @@ import { addToAudit } from './resources/audit/ops.js'
 import { withRequest } from './resources/counters/rows.js'
 import { recordMarks } from './resources/release/marks.js'
 import { requestsRetained } from './resources/request/rows.js'
+import type { AppliedRequest } from './resources/request/runs.js'
 import type { Tables } from './tables.js'
 import type { RecordChange } from './watch/changes.js'
 
@@ -36,12 +37,18 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   tables.version = index
   const known = tables.outcomeOf(command.requestId, command.fingerprints)
   if (known !== undefined) return { outcome: known, changes: [] }
-  const draft = new StoreDraft(tables, index, command, term)
+  const applied = applyUnrecorded(tables, command, term)
+  recordOutcome(tables, command, applied.outcome)
+  return applied
+}
+
+/** Applies a command at `tables.version`. The caller detects a retry, and records the outcome. */
+export function applyUnrecorded(tables: Tables, command: StoreCommand, term: number): ApplyResult {
+  const draft = new StoreDraft(tables, tables.version, command, term)
   const outcome = tryApplyOps(draft, command.ops)
   const changes = draft.changes()
   if (outcome.ok) recordEvents(draft, command)
   if (outcome.ok && command.audit !== undefined) addToAudit(draft, command.audit)
-  recordOutcome(tables, command, outcome)
   return { outcome, changes }
 }
 
@@ -60,12 +67,27 @@ export function tryApplyOps(draft: StoreDraft, ops: readonly Op[]): CommandOutco
 }
 
 /** Stores the outcome in the ring buffer of recent requests. */
-function recordOutcome(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: CommandOutcome): void {
+export function recordOutcome(tables: Tables, { requestId: id, fingerprints }: RequestIdentity, outcome: CommandOutcome): void {
   const { counters, cluster } = tables
   const stored = outcome.ok ? outcome : storedRejection(outcome, levelOf(cluster))
-  const record = { id, outcome: stored, fingerprints, isRun: undefined }
+  const record = { id, outcome: stored, fingerprints, isRun: undefined, results: undefined }
   tables.write({ kind: 'request', key: counters.requests % requestsRetained, record })
   tables.write({ kind: 'counters', key: '', record: withRequest(counters) })
+}
+
+/**
+ * Stores the outcomes of consecutive writes in one row. It takes one position in the ring buffer for each write, so that batching
+ * does not change how many writes are remembered. The row is at the last position, which is evicted last.
+ */
+export function recordRun(tables: Tables, record: AppliedRequest & { readonly fingerprints: readonly number[] }): void {
+  const { counters } = tables
+  const requests = counters.requests + record.fingerprints.length
+  for (let each = counters.requests; each < requests; each++) {
+    const key = each % requestsRetained
+    if (tables.hasRequestAt(key)) tables.write({ kind: 'request', key, record: undefined })
+  }
+  tables.write({ kind: 'counters', key: '', record: { ...counters, requests } })
+  tables.write({ kind: 'request', key: (requests - 1) % requestsRetained, record })
 }
 
 /**

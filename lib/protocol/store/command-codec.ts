@@ -1,15 +1,16 @@
 /**
  * Encodes and decodes the store's commands as Raft log entries. Decoding is strict, because all replicas must refuse the same
- * entries. A run is a batch of key-value puts: its first entry holds all the data, and each further put has a placeholder entry.
+ * entries. A run is a batch of small writes: its first entry holds all the data, and each further write has a placeholder entry.
  */
 
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/codec.js'
 import { array, badMessage, bytes, natural, number, object, optional, read, string, transform } from '../../base/wire/decode.js'
-import { numbersPerPrefix } from '../../model/apps/put-run.js'
-import { opReader, type StoreCommand } from './command.js'
+import { numbersPerPrefix } from '../../model/apps/numbered-id.js'
+import { type Op, opReader, type StoreCommand } from './command.js'
 import type { PutRun } from './put-run.js'
 import { auditFields } from './resources/audit/ops.js'
+import type { RunWrite, WriteRun } from './write-run.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
@@ -27,22 +28,55 @@ export function decodeCommand(data: Uint8Array): StoreCommand {
   return commandOf(decode(data, commandBytesMax))
 }
 
-/** The entry of each put of a run after the first. */
-const nextPut = encode(null)
+/** The entry of each write of a run after the first. */
+const nextWrite = encode(null)
 
-/** Returns one entry for each put. The first is an array that begins with a number, unlike that of a lone put. */
-export function encodePutRun({ number, prefix, atMs, by, fingerprints, keys, values }: PutRun): [Uint8Array, ...Uint8Array[]] {
-  return [encode([number, prefix, atMs, by, fingerprints, keys, values]), ...keys.slice(1).map(() => nextPut)]
+/**
+ * Returns one entry for each write, or undefined if the run is too large for a command. The first entry is an array that begins
+ * with `true`. That of a lone put begins with a string, and that of a run of puts with a number.
+ */
+export function encodeRun({ atMs, wallMs, by, who, writes }: WriteRun): [Uint8Array, ...Uint8Array[]] | undefined {
+  const data = encode([true, atMs, wallMs, by, who, writes.map(packWrite)])
+  return data.length > commandBytesMax ? undefined : [data, ...writes.slice(1).map(() => nextWrite)]
 }
 
 /** @throws {SkeinError} as `decodeCommand` */
-export function decodeEntry(data: Uint8Array): StoreCommand | PutRun | 'next-put' {
-  if (data.length === 1 && data[0] === nextPut[0]) return 'next-put'
+export function decodeEntry(data: Uint8Array): StoreCommand | WriteRun | PutRun | 'next-write' {
+  if (data.length === 1 && data[0] === nextWrite[0]) return 'next-write'
   const value = decode(data, commandBytesMax)
-  return Array.isArray(value) && typeof value[0] === 'number' ? unpackRun(value) : commandOf(value)
+  if (Array.isArray(value) && value[0] === true) return unpackRun(value)
+  return Array.isArray(value) && typeof value[0] === 'number' ? unpackPutRun(value) : commandOf(value)
 }
 
-function unpackRun(parts: readonly unknown[]): PutRun {
+function unpackRun(parts: readonly unknown[]): WriteRun {
+  const writes = parts[5]
+  if (parts.length !== 6 || !Array.isArray(writes) || writes.length === 0)
+    throw badMessage('run', 'the 6 fields of a run, with at least one write', parts)
+  return {
+    atMs: number(parts[1], 'run.atMs'),
+    wallMs: optional(number)(parts[2], 'run.wallMs'),
+    by: string(parts[3], 'run.by'),
+    who: optional(string)(parts[4], 'run.who'),
+    writes: writes.map(unpackWrite),
+  }
+}
+
+/** `[requestId, fingerprints, ops]`, or `[requestId, fingerprint, key, value]` for a plain put. See `packPut` for the reason. */
+function packWrite({ requestId, fingerprints, ops }: RunWrite): unknown[] {
+  const put = fingerprints.length === 1 ? plainPutOf(ops) : undefined
+  return put === undefined ? [requestId, fingerprints, ops] : [requestId, fingerprints[0], put.key, put.value]
+}
+
+function unpackWrite(parts: unknown): RunWrite {
+  if (!Array.isArray(parts) || parts.length < 3 || parts.length > 4) throw badMessage('run.writes', '3 or 4 fields', parts)
+  const id = requestId(parts[0], 'run.requestId')
+  if (parts.length === 3)
+    return { requestId: id, fingerprints: naturals(parts[1], 'run.fingerprints'), ops: opsReader(parts[2], 'run.ops') }
+  const put = { op: 'kv.put', key: string(parts[2], 'run.key'), value: bytes(parts[3], 'run.value') } as const
+  return { requestId: id, fingerprints: [natural(parts[1], 'run.fingerprint')], ops: [put] }
+}
+
+function unpackPutRun(parts: readonly unknown[]): PutRun {
   const run = {
     number: natural(parts[0], 'run.number'),
     prefix: requestId(parts[1], 'run.prefix'),
@@ -68,10 +102,14 @@ function commandOf(value: unknown): StoreCommand {
  * keeps this form from older managers.
  */
 function packPut({ requestId, fingerprints, atMs, wallMs, by, who, audit, ops }: StoreCommand): unknown[] | undefined {
+  const put = plainPutOf(ops)
+  if (put === undefined || fingerprints?.length !== 1 || (wallMs ?? who ?? audit) !== undefined) return undefined
+  return [requestId, fingerprints[0], atMs, by, put.key, put.value]
+}
+
+function plainPutOf(ops: readonly Op[]): Extract<Op, { op: 'kv.put' }> | undefined {
   const op = ops[0]
-  if (ops.length !== 1 || op?.op !== 'kv.put' || fingerprints?.length !== 1) return undefined
-  if ((op.ifVersion ?? op.namespace ?? wallMs ?? who ?? audit) !== undefined) return undefined
-  return [requestId, fingerprints[0], atMs, by, op.key, op.value]
+  return ops.length === 1 && op?.op === 'kv.put' && (op.ifVersion ?? op.namespace) === undefined ? op : undefined
 }
 
 function unpackPut(parts: readonly unknown[]): StoreCommand {
@@ -93,13 +131,16 @@ const requestId = transform(string, (id, path) => {
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${path}: expected 1 to ${requestIdMax} characters, got ${id.length}`, { path })
 })
 
+const naturals = array(natural)
+const opsReader = array(opReader)
+
 const commandReader = object({
   requestId,
-  fingerprints: optional(array(natural)),
+  fingerprints: optional(naturals),
   atMs: number,
   wallMs: optional(number),
   by: string,
   who: optional(string),
   audit: optional(auditFields),
-  ops: array(opReader),
+  ops: opsReader,
 })

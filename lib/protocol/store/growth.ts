@@ -36,7 +36,7 @@ export function growthOf(view: StoreView, ops: readonly Op[]): Footprint {
   }
   for (const op of ops) {
     if (op.op === 'kv.put') writeKey(op.key, op.namespace, op.value)
-    else if (op.op === 'kv.increment') writeKey(op.key, op.namespace, counterValue)
+    else if (op.op === 'kv.increment' || op.op === 'kv.count') writeKey(op.key, op.namespace, counterValue)
     else if (op.op === 'kv.delete') writeKey(op.key, op.namespace, undefined)
     else growth.heapBytes += heapGrowthOf(view, op)
     if (op.op !== 'queue.add') continue

@@ -1,15 +1,14 @@
 /**
- * Applies a run, a batch of key-value puts in the Raft log. The first entry holds all the data, but each put is applied by an
- * entry of its own, so that it has its own version and can be refused alone. A new leader may cut a run short, and a retry then
- * applies the rest. Deterministic.
+ * Applies a run of plain puts, as a leader of 0.10.0 writes it. Later leaders write the runs of `write-run`. The two record their
+ * outcomes differently, and old entries must apply as they did. Deterministic.
  */
 
-import { type NumberedId, numberedId } from '../../model/apps/put-run.js'
+import { type NumberedId, numberedId } from '../../model/apps/numbered-id.js'
 import type { CommandHead, CommandOutcome } from '../../model/command.js'
-import { type ApplyResult, applyCommand, tryApplyOps } from './apply.js'
+import { type ApplyResult, applyCommand, recordRun, tryApplyOps } from './apply.js'
 import { StoreDraft } from './draft.js'
-import { requestsRetained } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
+import type { OpenRun } from './write-run.js'
 
 /** Unconditional puts in the namespace `default`. Their request ids are numbered consecutively, from `number`. */
 export interface PutRun extends NumberedId, Pick<CommandHead, 'atMs' | 'by'> {
@@ -19,12 +18,7 @@ export interface PutRun extends NumberedId, Pick<CommandHead, 'atMs' | 'by'> {
   readonly values: readonly Uint8Array[]
 }
 
-/**
- * A run that is being applied. This state need not be in the tables, because a run's entries are encrypted as one batch, within
- * which no snapshot is taken.
- */
-export class OpenPutRun {
-  /** The outcomes of the puts applied so far. */
+export class OpenPutRun implements OpenRun {
   readonly outcomes: CommandOutcome[] = []
   readonly #tables: Tables
   readonly #run: PutRun
@@ -56,14 +50,12 @@ export class OpenPutRun {
     return applied
   }
 
-  /** Remembers the puts so far. Call this once the run is complete or cut short, before anything else is applied. */
   close(): void {
     const [tables, { prefix, number, fingerprints }, { length, 0: outcome }] = [this.#tables, this.#run, this.outcomes]
     const isDue = this.#isShared
     this.#isShared = false
     if (!isDue || outcome === undefined) return
-    const record = { id: numberedId(prefix, number), outcome, fingerprints: fingerprints.slice(0, length), isRun: true } as const
-    tables.write({ kind: 'request', key: reserve(tables, length), record })
+    recordRun(tables, { id: numberedId(prefix, number), outcome, fingerprints: fingerprints.slice(0, length), isRun: true })
   }
 
   #apply(at: number, term: number): ApplyResult {
@@ -79,19 +71,4 @@ export class OpenPutRun {
     const head = { requestId: numberedId(prefix, number + at), fingerprints: fingerprints.slice(at, at + 1), atMs, by }
     return applyCommand(tables, { ...head, ops }, this.nextIndex, term)
   }
-}
-
-/**
- * Reserves one position for each put in the ring buffer of recent requests, so that batching does not change how many puts it
- * remembers. Returns the last position, which is evicted last.
- */
-function reserve(tables: Tables, count: number): number {
-  const { counters } = tables
-  const requests = counters.requests + count
-  for (let each = counters.requests; each < requests; each++) {
-    const key = each % requestsRetained
-    if (tables.hasRequestAt(key)) tables.write({ kind: 'request', key, record: undefined })
-  }
-  tables.write({ kind: 'counters', key: '', record: { ...counters, requests } })
-  return (requests - 1) % requestsRetained
 }

@@ -2,7 +2,7 @@
  * The cluster's replicated state, which every manager keeps in memory. Raft drives it as a state machine through `apply`,
  * `snapshot` and `restore`. Other modules read it, watch it and, on the leader, submit commands.
  *
- * A "run" is a batch of key-value puts that are proposed together and take consecutive log entries.
+ * A "run" is a batch of small writes that are proposed together and take consecutive log entries.
  */
 
 import { assert } from '../../base/assert.js'
@@ -12,7 +12,6 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
 import { sumBy } from '../../base/values/sum.js'
-import { numberedId } from '../../model/apps/put-run.js'
 import { supports } from '../../model/capabilities.js'
 import type { CommandOutcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
@@ -21,13 +20,13 @@ import type { AuditFacts } from '../../model/tenants/audit.js'
 import { AppliedIndexMarker } from './applied-index.js'
 import { type ApplyResult, applyCommand } from './apply.js'
 import { type Op, operationOf } from './command.js'
-import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
+import { decodeEntry, encodeCommand, encodeRun } from './command-codec.js'
 import { nextEviction } from './eviction.js'
 import { footprintOf } from './footprint.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import { MemoryGuard } from './memory-guard.js'
-import { OpenPutRun, type PutRun } from './put-run.js'
+import { OpenPutRun } from './put-run.js'
 import { resolveServiceOps } from './resources/service/decide.js'
 import type { RowKind, StoreRow } from './rows.js'
 import { addBulkRows, snapshotChunksAsync, tablesFromChunks } from './snapshot.js'
@@ -35,6 +34,8 @@ import { Tables } from './tables.js'
 import type { StoreView } from './view.js'
 import type { RecordChange, StoreChange } from './watch/changes.js'
 import { type StoreWatchOptions, Watchers } from './watch/watch.js'
+import { type OpenRun, OpenWriteRun, type RunWrite } from './write-run.js'
+import type { Footprint } from '../../model/nodes/manager-memory.js'
 
 /** Appends a command to the raft log and resolves with the outcome of applying it. */
 export type Propose = (
@@ -47,7 +48,7 @@ export type Propose = (
   },
 ) => Promise<EntryOutcome>
 
-/** The outcome of a run's last put also carries the outcomes of all its puts. */
+/** The outcome of a run's last write also carries the outcomes of all its writes. */
 type EntryOutcome = CommandOutcome & { readonly ofRun?: readonly CommandOutcome[] }
 
 export interface StoreOptions {
@@ -97,7 +98,7 @@ export class Store implements AsyncDisposable {
   readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
   readonly #closed = Promise.withResolvers<undefined>()
   #tables = new Tables()
-  #run: OpenPutRun | undefined
+  #run: OpenRun | undefined
   #commandTerm = 0
   #isEvicting = false
   #isRestoring = false
@@ -158,22 +159,22 @@ export class Store implements AsyncDisposable {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
     const entry = decodeOrReject(data)
-    // An entry is a command (`ops`), a decoding error (`code`), the first entry of a run, which carries all its puts, or a
-    // `next-put` marker, which applies the run's next put.
-    if (entry === 'next-put' && this.#run?.nextIndex === index) return this.#applyNextPut(this.#run, term)
+    // An entry is a command (`ops`), a decoding error (`code`), the first entry of a run, which carries all its writes, or a
+    // `next-write` marker, which applies the run's next write.
+    if (entry === 'next-write' && this.#run?.nextIndex === index) return this.#applyNextWrite(this.#run, term)
     this.#closeRun()
-    if (entry === 'next-put' || 'code' in entry) {
+    if (entry === 'next-write' || 'code' in entry) {
       tables.version = index
-      return entry === 'next-put' ? strayPut : entry
+      return entry === 'next-write' ? strayWrite : entry
     }
     this.time.advanceTo(entry.atMs)
     this.#commandTerm = term
     if ('ops' in entry) return this.#collect(applyCommand(tables, entry, index, term))
-    this.#run = new OpenPutRun(tables, entry, index)
-    return this.#applyNextPut(this.#run, term)
+    this.#run = 'writes' in entry ? new OpenWriteRun(tables, entry, index) : new OpenPutRun(tables, entry, index)
+    return this.#applyNextWrite(this.#run, term)
   }
 
-  #applyNextPut(run: OpenPutRun, term: number): EntryOutcome {
+  #applyNextWrite(run: OpenRun, term: number): EntryOutcome {
     const outcome = this.#collect(run.applyNext(term))
     if (!run.isComplete) return outcome
     this.#closeRun()
@@ -367,15 +368,56 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Proposes plain puts together, and resolves with the outcome of each. Needs the capability `putRuns`.
-   * @throws {SkeinError} as `submit`, for all of the puts
+   * Like `submit` for each write in turn, but proposes them as one run if it can. They must all write keys, or all write claims,
+   * because the two have separate memory limits. Never rejects.
    */
-  async submitRun(run: Omit<PutRun, 'atMs'>, deadlineMs: number): Promise<readonly CommandOutcome[]> {
-    const [data, ...more] = encodePutRun({ ...run, atMs: this.time.now() })
-    const outcome = await this.#propose(data, { requestId: numberedId(run.prefix, run.number), deadlineMs, more })
-    this.#evictIfDue()
-    assert(outcome.ofRun?.length === run.keys.length, 'the last entry of a run follows all others')
-    return outcome.ofRun
+  async submitAll(
+    writes: readonly RunWrite[],
+    { by, who, deadlineMs = 10_000 }: Pick<SubmitOptions, 'by' | 'who' | 'deadlineMs'>,
+  ): Promise<readonly PromiseSettledResult<AcceptedOutcome>[]> {
+    const run = this.#runOf(writes, by, who)
+    if (run === undefined)
+      return await Promise.allSettled(
+        writes.map(({ requestId, fingerprints, ops }) => this.submit(ops, { requestId, fingerprints, by, who, deadlineMs })),
+      )
+    const [data, ...more] = run.entries
+    this.memory.count(run.growth, 1)
+    try {
+      const { ofRun } = await this.#propose(data, { requestId: (writes[0] as RunWrite).requestId, deadlineMs, more })
+      this.#evictIfDue()
+      assert(ofRun?.length === writes.length, 'the last entry of a run follows all others')
+      return ofRun.map((value) => (value.ok ? { status: 'fulfilled', value } : { status: 'rejected', reason: rejectionOf(value) }))
+    } catch (reason) {
+      return writes.map(() => ({ status: 'rejected', reason }))
+    } finally {
+      this.memory.count(run.growth, -1)
+    }
+  }
+
+  /**
+   * Undefined if the writes must be submitted singly. That is so near the memory limit, which cannot refuse a part of a run, and
+   * where the writes that add no data must still succeed.
+   */
+  #runOf(writes: readonly RunWrite[], by: string, who: string | undefined) {
+    const [tables, ops] = [this.#tables, writes.flatMap((write) => write.ops)]
+    const level = levelOf(tables.cluster)
+    if (writes.length < 2 || !supports(level, 'batchedWrites') || !isLevelReached(tables, ops)) return undefined
+    const growth = this.#growthAtMost(writes, by)
+    if (this.memory.rejectionOf(tables, growth, ops) !== undefined) return undefined
+    const isAnonymous = ops[0] === undefined || operationOf(ops[0]).isAnonymous
+    const entries = encodeRun({ ...this.time.stamp(ops, level), by, who: isAnonymous ? undefined : who, writes })
+    return entries && { entries, growth }
+  }
+
+  /** What one write frees is not counted, because that write may be refused. */
+  #growthAtMost(writes: readonly RunWrite[], by: string): Footprint {
+    const sum = { heapBytes: 0, bufferBytes: 0 }
+    for (const { ops } of writes) {
+      const growth = this.memory.growthOf(this.#tables, ops, by)
+      sum.heapBytes += Math.max(0, growth?.heapBytes ?? 0)
+      sum.bufferBytes += Math.max(0, growth?.bufferBytes ?? 0)
+    }
+    return sum
   }
 
   /**
@@ -430,10 +472,10 @@ export class Store implements AsyncDisposable {
   }
 }
 
-const strayPut: CommandOutcome = {
+const strayWrite: CommandOutcome = {
   ok: false,
   code: 'ERR_SKEIN_BAD_MESSAGE',
-  message: 'command: continues no run of puts',
+  message: 'command: continues no run of writes',
   detail: { path: 'command' },
 }
 

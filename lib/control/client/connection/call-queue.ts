@@ -83,7 +83,7 @@ export class CallQueue implements ControlCaller {
         cancel()
         unlisten?.()
         const sentMs = clock.now()
-        // Only puts with equal deadlines are batched into one call, so the remaining time is rounded down to tenths of the
+        // Only writes with similar deadlines are batched into one call, so the remaining time is rounded down to tenths of the
         // deadline.
         const restMs = Number.isFinite(deadlineMs)
           ? (Math.floor((10 * (endMs - sentMs)) / deadlineMs) * deadlineMs) / 10

@@ -61,7 +61,8 @@ export function withoutDeployFence({ deploy: _, ...context }: CallContext): Call
   return context
 }
 
-function fenced(view: StoreView, ops: readonly Op[], context: CallContext): readonly Op[] {
+/** Adds the fencing of the call's deploy, if it has one. */
+export function fenced(view: StoreView, ops: readonly Op[], context: CallContext): readonly Op[] {
   if (context.deploy === undefined) return ops
   if (!('place' in context.deploy))
     return [...stackOps(view, `stack.${context.deploy.kind}`, context.deploy.stack, context), ...ops]

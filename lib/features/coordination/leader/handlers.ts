@@ -6,6 +6,8 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import { smallWriteHandlers } from '../../../control/manager/api/small-writes.js'
+import type { Store } from '../../../protocol/store/store.js'
 import type { CommandWriter } from '../../../control/manager/api/writer.js'
 import { keyIn, leaseId, nameKey, reserveMs, type WorkRun } from '../../../model/apps/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
@@ -18,7 +20,8 @@ import { dialBriefly } from './dial-holder.js'
 import { grantOf, type LeaseController, type LeaseControllerDeps } from './lease-controller.js'
 import { presentDuties } from './present-duties.js'
 
-export interface LeaseDeps extends Pick<LeaseControllerDeps, 'store' | 'clock' | 'dial'> {
+export interface LeaseDeps extends Pick<LeaseControllerDeps, 'clock' | 'dial'> {
+  readonly store: Store
   readonly electionMs: number
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   leaseController(): LeaseController
@@ -75,16 +78,14 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
       return null
     },
     lease: ({ lease }, { namespace, signal }) => deps.leaseController().follow(lease, namespace, signal),
-    'claims.ask': async (request, context) => {
-      await write({ op: 'claim.ask', ...request }, context).catch((error: unknown) => {
-        throw withHolder(store.view(), keyIn(context.namespace, request.name), error)
-      })
-      return grantOf(store.view().leases, keyIn(context.namespace, request.ticket))
-    },
-    'claims.drop': async ({ ticket }, context) => {
-      await write({ op: 'claim.drop', ticket }, context)
-      return null
-    },
+    ...smallWriteHandlers<'claims.ask' | 'claims.drop', 'claims.writes'>(store, 'claims.writes', {
+      'claims.ask': {
+        ops: (request) => [{ op: 'claim.ask', wallMs: clock.wallMs(), ...request }],
+        result: (_, { ticket }, { namespace }) => grantOf(store.view().leases, keyIn(namespace, ticket)),
+        explain: (error, { name }, { namespace }) => withHolder(store.view(), keyIn(namespace, name), error),
+      },
+      'claims.drop': { ops: ({ ticket }) => [{ op: 'claim.drop', wallMs: clock.wallMs(), ticket }], result: () => null },
+    }),
     'claims.overrun': async ({ ticket }, context) => {
       await write({ op: 'claim.overrun', ticket }, context)
       return null

@@ -6,9 +6,11 @@
 
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
+import { sumBy } from '../../../base/values/sum.js'
 import { transactionItemsMax, ttlMsMax } from '../../../model/apps/kv.js'
 import type { Call } from '../call.js'
-import { requestIdCharsMax } from '../call.js'
+import { levelFor } from '../../../model/capabilities.js'
+import { batchedWritesMax, batchMethod, requestIdSchema } from './batched-writes.js'
 import { defineMethod, returns } from '../define.js'
 import type { List, Version } from '../objects.js'
 import { bytes, count, ref, key as text } from '../schemas.js'
@@ -207,15 +209,32 @@ export interface KV {
 }
 
 /**
- * The most puts that a caller batches into one `kv.puts` call.
+ * The response to `kv.count`.
  * @internal
  */
-export const batchedPutsMax = 256
+export interface CappedCount {
+  /** The count before this call. */
+  readonly before: number
+  /** By the leader's wall clock. */
+  readonly expiresAtMs?: number
+}
+
 /**
- * A larger put is not batched. Its bytes cost more than its call, and a full batch must stay small enough for a slow connection.
+ * A hidden member of `cluster.kv`, for the rate limit stores, which may come from another copy of skein.
  * @internal
  */
-export const batchedPutBytesMax = 1024
+export const countKey = Symbol.for('skein.kv.count')
+
+/** @internal */
+export interface CountingKV {
+  /** Adds `by` to a counter, but not beyond `max`. Resolves to undefined, and adds nothing, below the capability `cappedCounts`. */
+  [countKey](count: { key: string; by: number; max: number; ttlMs: number }, o: Call): Promise<CappedCount | undefined>
+}
+
+/** A larger write is not batched. Its bytes cost more than its call, and a full batch must stay small enough for a slow connection. */
+const batchedBytesMax = 1024
+/** The most checks and writes of a batched transaction. */
+const batchedItemsMax = 4
 /** @internal */
 export const ttlMessage = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
 /** @internal */
@@ -229,7 +248,14 @@ const value = v.optional(v.custom<Uint8Array>(bytes.check, valueMessage))
 const check = v.strictObject({ key, version: condition, value })
 /** Without `value`, the key is deleted. `lease` makes it ephemeral: it is deleted when that lease of the writer ends. */
 const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v.pipe(v.string(), v.maxLength(128))) })
-const requestId = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
+const by = v.pipe(v.number(), v.safeInteger('expected a whole number'))
+const batch = { method: 'kv.writes', isSmall: (item: Item) => sizeOf(item) <= batchedBytesMax } as const
+
+type Item = { readonly key: string; readonly value?: Uint8Array }
+
+function sizeOf({ key, value }: Item): number {
+  return key.length + (value?.length ?? 0)
+}
 
 /** @internal */
 export const kvMethods = {
@@ -274,14 +300,15 @@ export const kvMethods = {
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
-    isPut: true,
+    batch,
     isBrief: true,
     isQueued: true,
   }),
-  /** Responds with the version or the final rejection of each put. If the call fails, its error holds for every put. */
+  'kv.writes': defineMethod({ ...batchMethod, isQueued: true }),
+  /** Like `kv.writes`, for plain puts. Only clients of 0.10.0 send it. */
   'kv.puts': defineMethod({
-    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(batchedPutsMax)) }),
-    result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
+    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestIdSchema, key, bytes])), v.maxLength(batchedWritesMax)) }),
+    result: returns<readonly unknown[]>(),
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -291,6 +318,7 @@ export const kvMethods = {
   'kv.delete': defineMethod({
     params: v.strictObject({ key, ifVersion: v.optional(count) }),
     target: ['key'],
+    batch,
     access: 'everybody',
     keyRole: 'coordinator',
     isBrief: true,
@@ -303,6 +331,11 @@ export const kvMethods = {
     }),
     result: returns<Version>(),
     target: { of: ({ writes }) => writes.map(({ key, value }) => `${value === undefined ? 'delete' : 'put'} ${key}`).sort() },
+    batch: {
+      method: 'kv.writes',
+      isSmall: ({ checks, writes }) =>
+        checks.length + writes.length <= batchedItemsMax && sumBy(checks, sizeOf) + sumBy(writes, sizeOf) <= batchedBytesMax,
+    },
     access: 'everybody',
     keyRole: 'coordinator',
     isBrief: true,
@@ -312,17 +345,31 @@ export const kvMethods = {
     params: v.strictObject({ key, ttlMs: ttlSchema.wrapped }),
     result: returns<boolean>(),
     target: ['key'],
+    batch,
     access: 'everybody',
     keyRole: 'coordinator',
     isBrief: true,
     isQueued: true,
   }),
   'kv.increment': defineMethod({
-    params: v.strictObject({ key, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs: ttlSchema }),
+    params: v.strictObject({ key, by, ttlMs: ttlSchema }),
     result: returns<number>(),
     target: ['key'],
+    batch,
     access: 'everybody',
     keyRole: 'coordinator',
+    isBrief: true,
+    isQueued: true,
+  }),
+  /** Like `kv.increment`, but the count stops at `max`. */
+  'kv.count': defineMethod({
+    params: v.strictObject({ key, by: count, max: count, ttlMs: ttlSchema.wrapped }),
+    result: returns<CappedCount>(),
+    target: ['key'],
+    batch,
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: levelFor('cappedCounts'),
     isBrief: true,
     isQueued: true,
   }),

@@ -22,6 +22,7 @@ import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
+import { batchMethod } from './batched-writes.js'
 import { count } from '../schemas.js'
 
 /** A process's exclusive right to run a singleton, a cron job or the leader's work. */
@@ -411,6 +412,7 @@ export const leaseMethods = {
     access: 'everybody',
     keyRole: 'coordinator',
     lane: 'claims',
+    batch: { method: 'claims.writes' },
     isBrief: true,
   }),
   'claims.drop': defineMethod({
@@ -419,8 +421,10 @@ export const leaseMethods = {
     access: 'everybody',
     keyRole: 'coordinator',
     lane: 'claims',
+    batch: { method: 'claims.writes' },
     isBrief: true,
   }),
+  'claims.writes': defineMethod({ ...batchMethod, lane: 'claims' }),
   /** Reports that the holder has aborted its work, which still runs. */
   'claims.overrun': defineMethod({
     params: v.strictObject({ ticket: id }),

@@ -6,7 +6,7 @@
  * violation.
  */
 import { CallQueue } from '../../../../lib/control/client/connection/call-queue.js'
-import { PutBatcher } from '../../../../lib/control/client/connection/put-batcher.js'
+import { WriteBatcher } from '../../../../lib/control/client/connection/write-batcher.js'
 import { clusterOver } from '../../../support/cluster-over.js'
 import type { Operation } from './operation.js'
 
@@ -21,7 +21,7 @@ export const apps = {
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, checker, terminal, time } = sim
-      const { kv } = clusterOver(new PutBatcher(terminal.caller), time.clock)
+      const { kv } = clusterOver(new WriteBatcher(terminal.caller), time.clock)
       const readUntilGone = async (key: string, endMs: number): Promise<void> => {
         for (; (await operator.insist(() => kv.get(key))) !== undefined; await sim.sleep(200))
           if (time.nowMs > endMs + graceMs) return checker.finds({ promise: 'evidence', text: `${key} is read after its end` })
@@ -44,7 +44,7 @@ export const apps = {
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, checker, terminal, time } = sim
-      const { kv } = clusterOver(new CallQueue(new PutBatcher(terminal.caller), time.clock), time.clock)
+      const { kv } = clusterOver(new CallQueue(new WriteBatcher(terminal.caller), time.clock), time.clock)
       const [prefix, acknowledged] = [`burst${sim.serial()}/`, new Set<string>()]
       const attempt = { label: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
       const put = (key: string) =>

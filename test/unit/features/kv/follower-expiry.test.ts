@@ -17,7 +17,7 @@ t.test('a follower leaves a key to the leader if it may have expired', async (t)
   for (const [expiresAtMs, knowsLeaderTime, expected] of cases) {
     const stored = { key: 'k', value: Buffer.from('v'), version: 1, expiresAtMs }
     const store = { view: () => ({ key: () => stored }), time: { peek: () => nowMs, onWallClock: Number } }
-    const handlers = kvHandlers(store as never, {} as never)
+    const handlers = kvHandlers(store as never)
     const context = { namespace: 'default', onFollower: { knowsLeaderTime } } as never
     for (const read of [handlers['kv.get']({ key: 'k', stale: false }, context), handlers['kv.read']({ key: 'k' }, context)]) {
       const answeredBy = await read.then(

@@ -6,6 +6,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import { type KeyValue, valueBytesMax } from '../../../../model/apps/kv.js'
+import { levelFor } from '../../../../model/capabilities.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
@@ -54,21 +55,19 @@ export const kvOps = {
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
   'kv.increment': operationInNamespace(
     { isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
-    (draft, { by, ttlMs, ...ref }) => {
-      const { key, namespace } = ref
-      const found = draft.tables.key(key, namespace)
-      // A count added to an expired key would be deleted with it a moment later.
-      const was = found !== undefined && isExpired(found, draft) ? undefined : found
-      const sum = (was === undefined ? 0 : counterOf(was)) + by
-      if (!Number.isSafeInteger(sum)) {
-        const message = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'counter', reason: 'wrong-value' })
-      }
-      const value = new TextEncoder().encode(String(sum))
-      putKey(draft, { ...ref, value })
-      if (was !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
-      else if (ttlMs !== undefined) setKeyLifetime(draft, { ...ref, ttlMs })
-      draft.result = sum
+    (draft, op) => {
+      const was = liveKey(draft, op)
+      draft.result = writeCounter(draft, op, was, counterOf(was) + op.by)
+    },
+  ),
+  /** Like `kv.increment`, but adds no more than reaches `max`. The result is the count before. */
+  'kv.count': operationInNamespace(
+    { isAnonymous: true, level: levelFor('cappedCounts'), fields: { key: string, by: natural, max: natural, ttlMs: natural } },
+    (draft, op) => {
+      const was = liveKey(draft, op)
+      const before = counterOf(was)
+      if (Number.isNaN(before) || before < op.max) writeCounter(draft, op, was, Math.min(before + op.by, op.max))
+      draft.result = before
     },
   ),
   /** Replaces the time to live. The result is 1, or 0 if the key is absent or has expired. */
@@ -110,6 +109,33 @@ function putKey(draft: StoreDraft, op: FieldsOf<typeof put> & InNamespace): void
   draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }
 
+/** A count added to an expired key would be deleted with it a moment later. */
+function liveKey(draft: StoreDraft, { key, namespace }: Pick<KeyValue, 'key' | 'namespace'>): KeyValue | undefined {
+  const found = draft.tables.key(key, namespace)
+  return found !== undefined && isExpired(found, draft) ? undefined : found
+}
+
+/** Keeps the lifetime of a live key. Returns the sum. */
+function writeCounter(
+  draft: StoreDraft,
+  op: FieldsOf<typeof lifetime> & InNamespace,
+  was: KeyValue | undefined,
+  sum: number,
+): number {
+  const { key, namespace } = op
+  if (!Number.isSafeInteger(sum)) {
+    const message = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'counter', reason: 'wrong-value' })
+  }
+  const value = digitsOf(sum)
+  putKey(draft, namespace === undefined ? { key, value } : { key, value, namespace })
+  // The put has removed the key's lifetime.
+  if (was === undefined) {
+    if (op.ttlMs !== undefined) setKeyLifetime(draft, op)
+  } else if ((was.expiresAtMs ?? was.lease) !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
+  return sum
+}
+
 function setKeyLifetime(draft: StoreDraft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
   const was = draft.tables.key(key, namespace)
   if (was === undefined) return
@@ -131,10 +157,21 @@ function isExpired({ expiresAtMs }: KeyValue, { atMs }: StoreDraft): boolean {
   return expiresAtMs !== undefined && expiresAtMs <= atMs
 }
 
-/** NaN if the value is not a safe integer in decimal. */
-function counterOf({ value }: KeyValue): number {
-  const text = String.fromCharCode(...value.subarray(0, 20))
+/** NaN if the value is not a safe integer in decimal. An absent key counts as 0. */
+function counterOf(found: KeyValue | undefined): number {
+  if (found === undefined) return 0
+  const { value } = found
+  let text = ''
+  for (let at = 0; at < value.length && at < 20; at++) text += String.fromCharCode(value[at] as number)
   return /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN
+}
+
+/** Several times faster than a `TextEncoder`, which allocates outside the heap. */
+function digitsOf(count: number): Uint8Array {
+  const text = String(count)
+  const digits = new Uint8Array(text.length)
+  for (let at = 0; at < text.length; at++) digits[at] = text.charCodeAt(at)
+  return digits
 }
 
 function checkVersion(key: string, version: number | undefined, expected: number | 'absent'): void {

@@ -1,15 +1,15 @@
 /**
  * Defines the store's ring buffer of recent command outcomes, so that a retried request returns its first outcome and is not
  * applied twice. A fingerprint identifies a request's method and target, which detects an id that is reused for another call. A
- * row with `isRun` covers a batch of key-value puts with consecutive ids.
+ * row with `isRun` covers a batch of small writes with consecutive ids.
  */
 
 import { anything, array, boolean, integer, natural, string } from '../../../../base/wire/decode.js'
-import { type NumberedId, numberedId } from '../../../../model/apps/put-run.js'
+import { type NumberedId, numberedId } from '../../../../model/apps/numbered-id.js'
 import type { CommandOutcome } from '../../../../model/command.js'
 import { counts, type Form, fields, maybe, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
-import { type AppliedRequest, PutRunIndex } from './runs.js'
+import { type AppliedRequest, RunIndex } from './runs.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsRetained = 32_768
@@ -29,7 +29,7 @@ const outcomeForm: Form<CommandOutcome> = {
 
 /** The first two fields are always encoded. The others are omitted if they are unset. */
 const requestForm = fields<AppliedRequest>(
-  { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)) },
+  { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)), results: maybe(plain(array(integer))) },
   2,
 )
 
@@ -39,7 +39,7 @@ export const requests = defineResource({
   open() {
     const ring: (AppliedRequest | undefined)[] = []
     const byId = new Map<string, AppliedRequest>()
-    const runs = new PutRunIndex()
+    const runs = new RunIndex()
     return {
       tables: {
         request: {

@@ -1,9 +1,9 @@
 /**
- * Finds the outcome of a retried key-value put that was applied as part of a batch (a "run"). The puts of a run have request ids
+ * Finds the outcome of a retried write that was applied as part of a batch (a "run"). Its writes have request ids
  * with one prefix and consecutive numbers, and share one row in the store's table of recent requests.
  */
 
-import { type NumberedId, readNumberedId } from '../../../../model/apps/put-run.js'
+import { type NumberedId, readNumberedId } from '../../../../model/apps/numbered-id.js'
 import type { CommandOutcome } from '../../../../model/command.js'
 
 /** A recently applied command and its outcome. */
@@ -12,12 +12,14 @@ export interface AppliedRequest {
   readonly outcome: CommandOutcome
   /** Identify the request's method and target. See `CommandHead.fingerprints`. */
   readonly fingerprints?: readonly number[] | undefined
-  /** The row stands for a run of puts with consecutive ids and versions, one for each fingerprint. */
+  /** The row stands for a run of writes with consecutive ids and versions, one for each fingerprint. */
   readonly isRun?: boolean | undefined
+  /** The result of each write of a run, if they have results. */
+  readonly results?: readonly number[] | undefined
 }
 
-export class PutRunIndex {
-  /** By prefix, then by the number of the first put. */
+export class RunIndex {
+  /** By prefix, then by the number of the first write. */
   readonly #rows = new Map<string, Map<number, AppliedRequest>>()
 
   add(row: AppliedRequest): void {
@@ -39,14 +41,16 @@ export class PutRunIndex {
     return false
   }
 
-  /** The row that the put would have on its own. */
+  /** The row that the write would have on its own. */
   find(id: string): AppliedRequest | undefined {
     const wanted = readNumberedId(id)
     if (wanted === undefined) return undefined
-    for (const [first, { outcome, fingerprints = [] }] of this.#rows.get(wanted.prefix) ?? []) {
+    for (const [first, { outcome, fingerprints = [], results }] of this.#rows.get(wanted.prefix) ?? []) {
       const at = wanted.number - first
-      if (at >= 0 && at < fingerprints.length && outcome.ok)
-        return { id, outcome: { ok: true, version: outcome.version + at }, fingerprints: fingerprints.slice(at, at + 1) }
+      if (at < 0 || at >= fingerprints.length || !outcome.ok) continue
+      const [version, result] = [outcome.version + at, results?.[at]]
+      const own = result === undefined ? { ok: true as const, version } : { ok: true as const, version, result }
+      return { id, outcome: own, fingerprints: fingerprints.slice(at, at + 1) }
     }
     return undefined
   }

@@ -1,12 +1,12 @@
 /**
- * Tests `PutBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. A put resolves to the key's
+ * Tests `WriteBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. A put resolves to the key's
  * version, which is its index in the Raft log. `sent` lists the RPC methods that reach the manager.
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { PutBatcher } from '../../../../lib/control/client/connection/put-batcher.js'
+import { WriteBatcher } from '../../../../lib/control/client/connection/write-batcher.js'
 import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { kvOver } from '../../../../lib/features/kv/client.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
@@ -36,7 +36,7 @@ async function setUp(faults: Record<string, Error> = {}) {
     sent.push(method)
     return await handlers[method](readParams(method, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
-  const kv = kvOver(new PutBatcher({ call } as unknown as ControlCaller), clock, undefined)
+  const kv = kvOver(new WriteBatcher({ call } as unknown as ControlCaller), clock, undefined)
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
   return { kv, putAll, sent, store }
 }
@@ -106,7 +106,7 @@ t.test('while a put awaits its response, the puts of separate callbacks share a 
     await responded.promise
     return puts?.map(() => 1) ?? 1
   }
-  const batcher = new PutBatcher({ call } as unknown as ControlCaller)
+  const batcher = new WriteBatcher({ call } as unknown as ControlCaller)
   const put = (key: string) => batcher.call('kv.put', { key, value: new Uint8Array() }, { requestId: key, deadlineMs: 1_000 })
   const puts = ['a', 'b', 'c', 'd', 'e'].map((key) => setImmediate(key).then(put))
   await setImmediate()

@@ -1,6 +1,6 @@
 /**
- * Batching of key-value puts. A client numbers the request ids of its puts, as `PREFIX~NUMBER`. Puts with consecutive ids that
- * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item.
+ * A client numbers the request ids of its small writes, as `PREFIX~NUMBER`. The store can then remember the outcomes of a batch
+ * with consecutive ids in one row.
  */
 
 /** The number of ids per prefix. It bounds the runs that a lookup has to search. */
@@ -32,17 +32,4 @@ export function numberedIds(newPrefix: () => string): () => string {
     if (number === numbersPerPrefix) [prefix, number] = [newPrefix(), 0]
     return numberedId(prefix, number++)
   }
-}
-
-/** The run of puts with consecutive ids that starts at index `from`. Undefined if it would have fewer than two puts. */
-export function runAt<Put extends readonly [id: string, ...unknown[]]>(
-  puts: readonly Put[],
-  from: number,
-): (NumberedId & { readonly puts: readonly Put[] }) | undefined {
-  const first = readNumberedId(puts[from]?.[0] ?? '')
-  if (first === undefined) return undefined
-  let count = 1
-  while (first.number + count < numbersPerPrefix && puts[from + count]?.[0] === numberedId(first.prefix, first.number + count))
-    count++
-  return count === 1 ? undefined : { ...first, puts: puts.slice(from, from + count) }
 }
