@@ -38,14 +38,19 @@ const warningCodes: Readonly<Record<string, WarningCode>> = {
   volumes: 'volume',
 } satisfies { [Name in keyof Api]?: WarningCode }
 
-/** RPC methods on hot paths, whose results are not copied. They are numbers, or are decoded before the app sees them. */
+/**
+ * RPC methods on hot paths, whose results are not copied. They are numbers, are decoded before the app sees them, or were
+ * copied by their handler.
+ */
 const uncopied: ReadonlySet<AnyMethod> = new Set<AnyMethod>([
   'cache.batch',
   'claims.writes',
   'kv.count',
   'kv.delete',
+  'kv.get',
   'kv.increment',
   'kv.put',
+  'kv.read',
   'kv.transaction',
   'kv.writes',
   'lease',

@@ -4,7 +4,8 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { abortable } from '../../base/async/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
+import { Waits } from '../../base/async/waits.js'
 import type { Semaphore } from '../../base/async/semaphore.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -41,6 +42,8 @@ export class HeldLease {
   readonly #renewer: LeaseRenewal
   readonly #shared: SharedLeaseState
   readonly #nextRequestId = numberedIds(() => makeId(this.#deps.random))
+  /** The writes that await a response. */
+  readonly #waits = new Waits()
   #keyWrites = 0
   #keyWrittenMs = Number.NEGATIVE_INFINITY
 
@@ -50,6 +53,10 @@ export class HeldLease {
     this.#deps = deps
     this.#renewer = renewer
     setMaxListeners(0, this.signal)
+    whenAborted(this.signal, () => {
+      const cause: unknown = this.signal.reason
+      this.#waits.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the lease has ended', { what: 'lease' }, { cause }))
+    })
   }
 
   start(): void {
@@ -157,7 +164,7 @@ export class HeldLease {
         if (!this.isLive()) throw error
       },
     )
-    return abortable(response, this.signal, method) as Promise<MethodResult<M>>
+    return this.#waits.for(response) as Promise<MethodResult<M>>
   }
 
   /**

@@ -31,7 +31,7 @@ export class LeasePool {
     claimRequests: new Semaphore(writesAtOnce),
     others: new Semaphore(writesAtOnce),
   }
-  #lastInOrder: Promise<HeldLease> | undefined
+  #lastInOrder: { readonly lease: Promise<HeldLease>; readonly inOrder: Promise<HeldLease> } | undefined
 
   constructor(deps: HolderDeps) {
     this.#deps = deps
@@ -51,8 +51,10 @@ export class LeasePool {
   /** Like `get`, but resolves after the earlier calls. A caller whose lease is open cannot overtake a caller whose lease is not. */
   getInOrder(terms: LeaseTerms): Promise<HeldLease> {
     const lease = this.get(terms)
-    this.#lastInOrder = Promise.allSettled([this.#lastInOrder, lease]).then(() => lease)
-    return this.#lastInOrder
+    // Callers that await one promise continue in order, and in the same turn, so that their claims share a batch.
+    if (this.#lastInOrder?.lease !== lease)
+      this.#lastInOrder = { lease, inOrder: Promise.allSettled([this.#lastInOrder?.inOrder, lease]).then(() => lease) }
+    return this.#lastInOrder.inOrder
   }
 
   get isEmpty(): boolean {

@@ -3,7 +3,8 @@
  * and waits for the leader to grant it. A timeout reports whether the lock was held or the cluster did not respond.
  */
 
-import { abortable, whenAborted } from '../../base/async/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
+import { Waits } from '../../base/async/waits.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -13,7 +14,7 @@ import { callClockOf, type HolderDeps } from './deps.js'
 import { labelOf, slotsOf, termsOf, unexpectedOptionError } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'
-import type { OwnLocks } from './own-locks.js'
+import { type OwnLocks, releasedByApp } from './own-locks.js'
 
 type Reason = 'held' | 'no-answer'
 
@@ -39,7 +40,7 @@ export async function acquireLock(
   const [clock, { random }] = [callClockOf(deps), deps]
   const endMs = clock.now() + waitMs
   const responseTimeoutMs = Math.min(deadlineMs, Math.max(waitMs, responseMsMin))
-  const givenUp = new AbortController()
+  const givenUp = new Waits()
   const unlisten = whenAborted(signal, () =>
     givenUp.abort(new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: label }, { cause: signal?.reason })),
   )
@@ -59,34 +60,33 @@ export async function acquireLock(
       'no-answer',
       `the cluster did not respond within ${responseTimeoutMs} ms; ${checkManagers}`,
     )
+  const awaitGrant = ({ grant }: OwnClaim): Promise<ClaimGrant | undefined> => {
+    const message = `still held after ${waitMs} ms; raise waitMs, or find the holder with skein duty ls`
+    setDeadline(Math.ceil(endMs - clock.now()), waitMs, 'held', message)
+    return givenUp.for(grant)
+  }
   let claim: OwnClaim | undefined
   try {
     // If the lease is lost during the wait, ask again under a new lease.
     for (;;) {
-      givenUp.signal.throwIfAborted()
+      givenUp.throwIfAborted()
       awaitResponse()
-      claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
+      claim = new OwnClaim(await givenUp.for(pool.getInOrder(terms)), makeId(random))
       // Without a time limit, time spent queued behind this process's other requests does not count towards the response timeout.
       // If the cluster is unresponsive meanwhile, the lease's expiry ends the wait.
       const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
       if (isPatient) cancelTimer?.()
       // With `ifFree`, the leader rejects the claim if the lock is held, instead of queueing it.
       const pending = claim.request({ ...wanted, ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
-      await abortable(pending, givenUp.signal, label)
-      setDeadline(
-        Math.ceil(endMs - clock.now()),
-        waitMs,
-        'held',
-        `still held after ${waitMs} ms; raise waitMs, or find the holder with skein duty ls`,
-      )
-      const grant = await abortable(claim.grant, givenUp.signal, label)
-      givenUp.signal.throwIfAborted()
-      if (grant === undefined || claim.signal.aborted) continue
+      const grant = (await givenUp.for(pending)) ?? (await awaitGrant(claim))
+      givenUp.throwIfAborted()
+      if (grant === undefined || claim.isEnded) continue
       return lockOf(name, grant, claim, own.holds(name, claim))
     }
   } catch (error) {
     void claim?.release(error)
-    throw givenUp.signal.aborted ? givenUp.signal.reason : toLockError(label, waitMs, responseTimeoutMs, error)
+    givenUp.throwIfAborted()
+    throw toLockError(label, waitMs, responseTimeoutMs, error)
   } finally {
     cancelTimer?.()
     unlisten()
@@ -104,9 +104,18 @@ export async function unlessHeld(acquired: Promise<Lock>): Promise<Lock | undefi
   }
 }
 
-function lockOf(name: string, { fence, slot = 0 }: ClaimGrant, claim: OwnClaim, signal: AbortSignal): Lock {
-  const release = () => claim.release(new SkeinError('ERR_SKEIN_ABORTED', `lock ${name} was released`, { what: `lock ${name}` }))
-  return { name, slot, fence: BigInt(fence), signal, release, [Symbol.asyncDispose]: release }
+function lockOf(name: string, { fence, slot = 0 }: ClaimGrant, claim: OwnClaim, signalOf: () => AbortSignal): Lock {
+  const release = () => claim.release(releasedByApp)
+  return {
+    name,
+    slot,
+    fence: BigInt(fence),
+    get signal() {
+      return signalOf()
+    },
+    release,
+    [Symbol.asyncDispose]: release,
+  }
 }
 
 function toLockError(label: string, waitMs: number, responseTimeoutMs: number, error: unknown): unknown {

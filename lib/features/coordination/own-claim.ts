@@ -9,18 +9,25 @@ import type { ClaimListener, HeldLease } from './held-lease.js'
 
 export type ClaimSpec = Omit<ClaimRequest, 'ticket' | 'lease'>
 
+export interface ClaimEnd {
+  readonly reason: unknown
+  /** The lease had ended by then. */
+  isLost: boolean
+}
+
 export class OwnClaim implements ClaimListener {
   readonly lease: HeldLease
   readonly ticket: string
-  /** Aborts when the claim is lost or released. */
-  readonly signal: AbortSignal
   /** Called when the cluster no longer keeps the claim for the app: at its release, or when its lease ends. */
   onOver: (() => void) | undefined
   /** For a schedule: a run may have been requested. The holder resets this before it asks for that run. */
   isRunRequested = false
   onRunRequested: (() => void) | undefined
   overrun: string | undefined
-  readonly #ended = new AbortController()
+  #end: ClaimEnd | undefined
+  #endListeners: ((end: ClaimEnd) => void)[] | undefined
+  /** Created on first use, because a signal costs more than the rest of a lock. */
+  #signal: AbortSignal | undefined
   /** Created on first use, because the holder of a lock is never asked to hand it over. */
   #yielding: AbortController | undefined
   #shouldYield = false
@@ -31,7 +38,36 @@ export class OwnClaim implements ClaimListener {
   constructor(lease: HeldLease, ticket: string) {
     this.lease = lease
     this.ticket = ticket
-    this.signal = leaseCheckedSignal(this.#ended.signal, () => lease.isLive() || this.#ended.abort(lease.signal.reason))
+  }
+
+  /** True once the claim is lost or released. Checks the lease. */
+  get isEnded(): boolean {
+    if (!this.lease.isLive()) this.#finish(this.lease.signal.reason)
+    return this.#end !== undefined
+  }
+
+  /** Aborts when the claim is lost or released. */
+  get signal(): AbortSignal {
+    if (this.#signal !== undefined) return this.#signal
+    const ended = new AbortController()
+    this.#signal = leaseCheckedSignal(ended.signal, () => this.isEnded)
+    this.whenEnded(({ reason }) => ended.abort(reason))
+    return this.#signal
+  }
+
+  /** Calls the listener when the claim is lost or released, or at once if it has been. */
+  whenEnded(listener: (end: ClaimEnd) => void): void {
+    if (this.#end !== undefined) listener(this.#end)
+    else this.#endListeners = [...(this.#endListeners ?? []), listener]
+  }
+
+  #finish(reason: unknown): void {
+    if (this.#end !== undefined) return
+    const end = { reason, isLost: false }
+    // Set first, because checking the lease may end it, and this claim with it.
+    this.#end = end
+    end.isLost = !this.lease.isLive()
+    for (const listener of this.#endListeners ?? []) listener(end)
   }
 
   /** Aborts when the duty should move to another peer, or when `signal` aborts. */
@@ -46,13 +82,16 @@ export class OwnClaim implements ClaimListener {
     return this.#grant.promise
   }
 
-  /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's rejection */
-  async request(request: ClaimSpec & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
+  /**
+   * Resolves once the claim is in the queue or has ended, and with the grant if the name was free.
+   * @throws {SkeinError} the cluster's rejection
+   */
+  async request(request: ClaimSpec & { readonly ifFree: boolean }, onSent?: () => void): Promise<ClaimGrant | undefined> {
     const { lease, ticket } = this
-    if (!lease.isLive()) return this.lost(lease.signal.reason)
+    if (!lease.isLive()) return void this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
     const response = lease.requestClaim({ ...request, ticket, lease: lease.id }, () => {
-      this.#ended.signal.throwIfAborted()
+      if (this.#end !== undefined) throw this.#end.reason
       onSent?.()
     })
     this.#pending = response.then(
@@ -62,8 +101,10 @@ export class OwnClaim implements ClaimListener {
     try {
       const grant = await response
       if (grant !== null) this.granted(grant)
+      return grant ?? undefined
     } catch (error) {
-      if (lease.isLive() && error !== this.signal.reason) throw error
+      if (lease.isLive() && error !== this.#end?.reason) throw error
+      return undefined
     }
   }
 
@@ -87,7 +128,7 @@ export class OwnClaim implements ClaimListener {
 
   /** Aborts the work. The cluster keeps the claim until `release`, or until the lease ends. */
   abort(reason: unknown): void {
-    this.#ended.abort(reason)
+    this.#finish(reason)
     this.yield()
     this.#grant.resolve(undefined)
   }

@@ -2,14 +2,18 @@
  * The distributed locks that one process holds or waits for, and their orderly release when the process stops. A claim is the
  * cluster's record of one lock request. It lasts no longer than the lease that the process keeps renewing.
  */
-import { whenAborted } from '../../base/async/abort.js'
+import type { Waits } from '../../base/async/waits.js'
+import { SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { HolderDeps } from './deps.js'
 import { settleMs } from './graceful-stop.js'
 import type { HeldLease } from './held-lease.js'
 import { LockLosses } from './lock-losses.js'
-import type { OwnClaim } from './own-claim.js'
+import type { ClaimEnd, OwnClaim } from './own-claim.js'
 import { WorkSignal } from './work-signal.js'
+
+/** The reason with which the app's release ends a claim. The error is built only if the app has asked for the lock's signal. */
+export const releasedByApp = Symbol('released')
 
 interface HeldLock {
   readonly name: string
@@ -24,7 +28,7 @@ export class OwnLocks {
   readonly #deps: Pick<HolderDeps, 'clock'>
   readonly #held = new Map<OwnClaim, HeldLock>()
   /** The calls of `acquire` that have no lock yet. */
-  readonly #waits = new Set<AbortController>()
+  readonly #waits = new Set<Waits>()
   #rejection: Error | undefined
 
   constructor(deps: Pick<HolderDeps, 'clock'>) {
@@ -32,14 +36,14 @@ export class OwnLocks {
   }
 
   /** Aborts `wait` if the process stops. Returns a function to call when the wait is over. */
-  waits(wait: AbortController): () => void {
+  waits(wait: Waits): () => void {
     if (this.#rejection !== undefined) wait.abort(this.#rejection)
     this.#waits.add(wait)
     return () => this.#waits.delete(wait)
   }
 
-  /** Records a granted lock, and returns the abort signal that the app receives with it. */
-  holds(name: string, claim: OwnClaim): AbortSignal {
+  /** Records a granted lock, and returns the getter of its abort signal, which is created on first use. */
+  holds(name: string, claim: OwnClaim): () => AbortSignal {
     const over = Promise.withResolvers<void>()
     this.#held.set(claim, { name, over: over.promise })
     claim.onOver = () => {
@@ -47,19 +51,11 @@ export class OwnLocks {
       over.resolve()
     }
     const recordLoss = this.losses.granted()
-    // A release aborts the signal too, and the lease may end later.
-    let isLost = false
-    // The second callback runs once the app may have noticed the abort. The loss is then recorded, so that a job that returned
-    // early because of it does not count as a success.
-    const own = new WorkSignal(
-      () => claim.signal.aborted,
-      () => isLost && recordLoss(claim.signal.reason),
-    )
-    whenAborted(claim.signal, () => {
-      isLost = !claim.lease.isLive()
-      own.abort(claim.signal.reason)
-    })
-    return own.signal
+    let signal: AbortSignal | undefined
+    return () => {
+      signal ??= lockSignal(name, claim, recordLoss)
+      return signal
+    }
   }
 
   get holdsAny(): boolean {
@@ -98,4 +94,20 @@ export class OwnLocks {
     for (const [claim, { name }] of locks) if (this.#held.has(claim)) claim.reportOverrun(`lock ${name}`)
     await Promise.race([released, overdue])
   }
+}
+
+function lockSignal(name: string, claim: OwnClaim, recordLoss: (reason: unknown) => void): AbortSignal {
+  let ended: ClaimEnd | undefined
+  // The second callback runs once the app may have noticed the abort. The loss is then recorded, so that a job that returned
+  // early because of it does not count as a success.
+  const own = new WorkSignal(
+    () => claim.isEnded,
+    () => ended?.isLost && recordLoss(ended.reason),
+  )
+  claim.whenEnded(({ reason, isLost }) => {
+    const what = `lock ${name}`
+    ended = { isLost, reason: reason === releasedByApp ? new SkeinError('ERR_SKEIN_ABORTED', `${what} was released`, { what }) : reason }
+    own.abort(ended.reason)
+  })
+  return own.signal
 }

@@ -4,6 +4,7 @@
  */
 
 import { systemClock } from '../../base/system.js'
+import { countKey } from '../../protocol/contract/apps/kv.js'
 import type { KeySpace, RemainingDeadline } from './key-space.js'
 
 export interface Hits {
@@ -11,7 +12,7 @@ export interface Hits {
   readonly resetTime: Date
 }
 
-/** Requests of one client that arrive while its previous batch is under way. They share one read and at most one write. */
+/** Requests of one client that arrive while its previous batch is under way. They are counted together. */
 interface Batch {
   size: number
   readonly counted: Promise<Counted>
@@ -23,7 +24,7 @@ interface Counted {
   readonly endMs: number
 }
 
-/** Clients over their limit whose refused requests are remembered. Beyond this number, the oldest are forgotten. */
+/** The most clients at their limit that are remembered. Beyond this number, the oldest are forgotten. */
 const rejectedClientsMax = 100_000
 
 export class HitCounts {
@@ -32,8 +33,8 @@ export class HitCounts {
   readonly #windowMs: number
   readonly #batches = new Map<string, Batch>()
   /**
-   * Requests that this process rejected without a write. `skipFailedRequests` decrements for each, which must not cost a write
-   * either.
+   * The clients at their limit, and how many of their requests this process has rejected without a write. `skipFailedRequests`
+   * decrements for each, which must not cost a write either.
    */
   readonly #rejected = new Map<string, { count: number; readonly endMs: number }>()
 
@@ -90,8 +91,22 @@ export class HitCounts {
     return batch
   }
 
-  /** A client over its limit is read every time, because another process may reset it. */
   async #count(key: string, size: number, remaining: RemainingDeadline): Promise<Counted> {
+    const isAtLimit = !(this.#limit > 0) || (this.#rejected.get(key)?.endMs ?? 0) > systemClock.wallMs()
+    const count = { key, by: size, max: Math.min(this.#limit, Number.MAX_SAFE_INTEGER), ttlMs: this.#windowMs }
+    // A client at its limit is read every time, because that costs no write, and another process may reset it.
+    const capped = isAtLimit ? undefined : await this.#keys.kv[countKey]?.(count, remaining())
+    if (capped === undefined) return await this.#readAndCount(key, size, remaining)
+    const { before, expiresAtMs = systemClock.wallMs() + this.#windowMs } = capped
+    const counts: number[] = []
+    let sum = before
+    while (counts.length < size && sum < this.#limit) counts.push(Math.max(1, ++sum))
+    if (before === 0) this.#rejected.delete(key)
+    return this.#withRejected(key, size, counts, sum, expiresAtMs)
+  }
+
+  /** Also serves a cluster below the capability `cappedCounts`. */
+  async #readAndCount(key: string, size: number, remaining: RemainingDeadline): Promise<Counted> {
     const stored = await this.#read(key, remaining)
     let [sum, endMs] = [stored?.totalHits ?? 0, stored?.resetTime.getTime() ?? systemClock.wallMs() + this.#windowMs]
     const counts: number[] = []
@@ -104,15 +119,19 @@ export class HitCounts {
       if (sum === by) this.#rejected.delete(key)
       for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
     }
-    // Keep counting in memory, so that a limit above `limitMax` is still reached.
-    sum += this.#remember(key, size - counts.length, endMs)
+    return this.#withRejected(key, size, counts, sum, endMs)
+  }
+
+  /** Completes the counts of a batch in memory, so that a limit above `limitMax` is still reached. */
+  #withRejected(key: string, size: number, counts: number[], stored: number, endMs: number): Counted {
+    if (stored < this.#limit) return { counts, endMs }
+    let sum = stored + this.#remember(key, size - counts.length, endMs)
     while (counts.length < size) counts.push(++sum)
     return { counts, endMs }
   }
 
   /** Adds to the in-memory count of a client's rejected requests in this window, and returns the count before that. */
   #remember(key: string, count: number, endMs: number): number {
-    if (count === 0) return 0
     for (const [oldest, rejected] of this.#rejected) {
       if (rejected.endMs > systemClock.wallMs() && this.#rejected.size < rejectedClientsMax) break
       this.#rejected.delete(oldest)

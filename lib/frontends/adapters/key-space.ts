@@ -7,13 +7,13 @@ import { createHash } from 'node:crypto'
 import { type Clock, clockKey } from '../../base/clock.js'
 import { systemClock } from '../../base/system.js'
 import { transactionItemsMax } from '../../model/apps/kv.js'
-import type { KeyEntry, KV } from '../../protocol/contract/apps/kv.js'
+import type { CountingKV, KeyEntry, KV } from '../../protocol/contract/apps/kv.js'
 
 /** Returns the options for the next call, with the time that is left. */
 export type RemainingDeadline = () => { readonly deadlineMs: number }
 
 export class KeySpace {
-  readonly kv: KV
+  readonly kv: KV & Partial<CountingKV>
   readonly prefix: string
   readonly #clock: Clock
   readonly #deadlineMs: number

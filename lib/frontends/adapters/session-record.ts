@@ -1,6 +1,7 @@
 /** The stored form of an Express or Fastify session, and the rule that skips a write if only its expiry has moved slightly. */
 
 import { isDeepStrictEqual } from 'node:util'
+import { copyResult } from '../../base/copy.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -26,7 +27,7 @@ export function recordOf(id: string, session: unknown, ttlMs: number, nowMs: num
 
 /** A copy that the caller may change. */
 export function sessionOf({ cookie, data }: SessionRecord): Record<string, unknown> {
-  return JSON.parse(JSON.stringify({ cookie, ...data })) as Record<string, unknown>
+  return copyResult({ cookie, ...data })
 }
 
 export function hasSameData(a: SessionRecord, b: SessionRecord): boolean {
