@@ -5,8 +5,8 @@
 
 import { setMaxListeners } from 'node:events'
 import { whenAborted } from '../../base/async/abort.js'
-import { Waits } from '../../base/async/waits.js'
 import type { Semaphore } from '../../base/async/semaphore.js'
+import { Waits } from '../../base/async/waits.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'

@@ -106,7 +106,10 @@ function lockSignal(name: string, claim: OwnClaim, recordLoss: (reason: unknown)
   )
   claim.whenEnded(({ reason, isLost }) => {
     const what = `lock ${name}`
-    ended = { isLost, reason: reason === releasedByApp ? new SkeinError('ERR_SKEIN_ABORTED', `${what} was released`, { what }) : reason }
+    ended = {
+      isLost,
+      reason: reason === releasedByApp ? new SkeinError('ERR_SKEIN_ABORTED', `${what} was released`, { what }) : reason,
+    }
     own.abort(ended.reason)
   })
   return own.signal

@@ -3,11 +3,11 @@
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { smallWriteHandlers } from '../../control/manager/api/small-writes.js'
 import { supports } from '../../model/capabilities.js'
-import { levelRejection } from '../../protocol/store/level-reached.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import type { Op } from '../../protocol/store/command.js'
+import { levelRejection } from '../../protocol/store/level-reached.js'
 import type { AcceptedOutcome, Store } from '../../protocol/store/store.js'
 
 type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' | 'kv.count' }>

@@ -73,7 +73,10 @@ class SkeinSessionStore extends expressSession.Store {
 
   override touch(id: string, session: SessionData, callback?: Callback): void {
     // A renewal keeps the stored data, so only the cookie is encoded.
-    callBack(async () => await this.#renew(this.#sessions.recordOf(id, { cookie: session.cookie }), this.#knownAs(id, session)), callback)
+    callBack(
+      async () => await this.#renew(this.#sessions.recordOf(id, { cookie: session.cookie }), this.#knownAs(id, session)),
+      callback,
+    )
   }
 
   destroy(id: string, callback?: Callback): void {

@@ -14,7 +14,8 @@ export class RecentReads<Value> {
   add(key: string, value: Value, sizeBytes: number): void {
     this.#older.delete(key)
     this.#newerBytes += entryBytes + sizeBytes
-    if (this.#newerBytes > generationBytes) [this.#older, this.#newer, this.#newerBytes] = [this.#newer, new Map(), entryBytes + sizeBytes]
+    if (this.#newerBytes > generationBytes)
+      [this.#older, this.#newer, this.#newerBytes] = [this.#newer, new Map(), entryBytes + sizeBytes]
     this.#newer.set(key, value)
   }
 

@@ -239,7 +239,10 @@ function entryLine(
 function opsOf(entry: ReturnType<typeof decodeEntry>, opener: LogOpener): string[] {
   if (entry !== 'next-write' && 'ops' in entry) return entry.ops.map(describeOp)
   if (entry !== 'next-write')
-    opener.writesLeft = 'writes' in entry ? entry.writes.map(({ ops }) => ops.map(describeOp)) : entry.keys.map((key) => [`kv.put ${key}`])
+    opener.writesLeft =
+      'series' in entry
+        ? entry.series.flatMap(({ writes }) => writes).map(({ ops }) => ops.map(describeOp))
+        : entry.keys.map((key) => [`kv.put ${key}`])
   return opener.writesLeft?.shift() ?? []
 }
 

@@ -43,7 +43,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
 }
 
 /** Applies a command at `tables.version`. The caller detects a retry, and records the outcome. */
-export function applyUnrecorded(tables: Tables, command: StoreCommand, term: number): ApplyResult {
+export function applyUnrecorded(tables: Tables, command: Omit<StoreCommand, 'requestId'>, term: number): ApplyResult {
   const draft = new StoreDraft(tables, tables.version, command, term)
   const outcome = tryApplyOps(draft, command.ops)
   const changes = draft.changes()

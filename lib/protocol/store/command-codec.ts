@@ -4,13 +4,14 @@
  */
 
 import { SkeinError } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import { decode, encode } from '../../base/wire/codec.js'
 import { array, badMessage, bytes, natural, number, object, optional, read, string, transform } from '../../base/wire/decode.js'
-import { numbersPerPrefix } from '../../model/apps/numbered-id.js'
+import { numbersPerPrefix, readNumberedId } from '../../model/apps/numbered-id.js'
 import { type Op, opReader, type StoreCommand } from './command.js'
 import type { PutRun } from './put-run.js'
 import { auditFields } from './resources/audit/ops.js'
-import type { RunWrite, WriteRun } from './write-run.js'
+import type { RunWrite, Series, WriteRun } from './write-run.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
@@ -35,9 +36,10 @@ const nextWrite = encode(null)
  * Returns one entry for each write, or undefined if the run is too large for a command. The first entry is an array that begins
  * with `true`. That of a lone put begins with a string, and that of a run of puts with a number.
  */
-export function encodeRun({ atMs, wallMs, by, who, writes }: WriteRun): [Uint8Array, ...Uint8Array[]] | undefined {
-  const data = encode([true, atMs, wallMs, by, who, writes.map(packWrite)])
-  return data.length > commandBytesMax ? undefined : [data, ...writes.slice(1).map(() => nextWrite)]
+export function encodeRun({ atMs, wallMs, by, who, series }: WriteRun): [Uint8Array, ...Uint8Array[]] | undefined {
+  const data = encode([true, atMs, wallMs, by, who, series.map(({ requestId, writes }) => [requestId, writes.map(packWrite)])])
+  const count = sumBy(series, ({ writes }) => writes.length)
+  return data.length > commandBytesMax ? undefined : [data, ...Array<Uint8Array>(count - 1).fill(nextWrite)]
 }
 
 /** @throws {SkeinError} as `decodeCommand` */
@@ -49,31 +51,39 @@ export function decodeEntry(data: Uint8Array): StoreCommand | WriteRun | PutRun 
 }
 
 function unpackRun(parts: readonly unknown[]): WriteRun {
-  const writes = parts[5]
-  if (parts.length !== 6 || !Array.isArray(writes) || writes.length === 0)
+  const series = parts[5]
+  if (parts.length !== 6 || !Array.isArray(series) || series.length === 0)
     throw badMessage('run', 'the 6 fields of a run, with at least one write', parts)
   return {
     atMs: number(parts[1], 'run.atMs'),
     wallMs: optional(number)(parts[2], 'run.wallMs'),
     by: string(parts[3], 'run.by'),
     who: optional(string)(parts[4], 'run.who'),
-    writes: writes.map(unpackWrite),
+    series: series.map(unpackSeries),
   }
 }
 
-/** `[requestId, fingerprints, ops]`, or `[requestId, fingerprint, key, value]` for a plain put. See `packPut` for the reason. */
-function packWrite({ requestId, fingerprints, ops }: RunWrite): unknown[] {
+function unpackSeries(parts: unknown): Series {
+  if (!Array.isArray(parts) || parts.length !== 2 || !Array.isArray(parts[1]))
+    throw badMessage('run.series', 'a request id and its writes', parts)
+  const [id, writes] = [requestId(parts[0], 'run.requestId'), parts[1].map(unpackWrite)]
+  const first = readNumberedId(id)
+  const lengthMax = first === undefined ? 1 : numbersPerPrefix - first.number
+  if (writes.length > 0 && writes.length <= lengthMax) return { requestId: id, writes }
+  throw badMessage('run.writes', `1 to ${lengthMax} writes`, parts[1])
+}
+
+/** `[fingerprints, ops]`, or `[fingerprint, key, value]` for a plain put. See `packPut` for the reason. */
+function packWrite({ fingerprints, ops }: RunWrite): unknown[] {
   const put = fingerprints.length === 1 ? plainPutOf(ops) : undefined
-  return put === undefined ? [requestId, fingerprints, ops] : [requestId, fingerprints[0], put.key, put.value]
+  return put === undefined ? [fingerprints, ops] : [fingerprints[0], put.key, put.value]
 }
 
 function unpackWrite(parts: unknown): RunWrite {
-  if (!Array.isArray(parts) || parts.length < 3 || parts.length > 4) throw badMessage('run.writes', '3 or 4 fields', parts)
-  const id = requestId(parts[0], 'run.requestId')
-  if (parts.length === 3)
-    return { requestId: id, fingerprints: naturals(parts[1], 'run.fingerprints'), ops: opsReader(parts[2], 'run.ops') }
-  const put = { op: 'kv.put', key: string(parts[2], 'run.key'), value: bytes(parts[3], 'run.value') } as const
-  return { requestId: id, fingerprints: [natural(parts[1], 'run.fingerprint')], ops: [put] }
+  if (!Array.isArray(parts) || parts.length < 2 || parts.length > 3) throw badMessage('run.write', '2 or 3 fields', parts)
+  if (parts.length === 2) return { fingerprints: naturals(parts[0], 'run.fingerprints'), ops: opsReader(parts[1], 'run.ops') }
+  const put = { op: 'kv.put', key: string(parts[1], 'run.key'), value: bytes(parts[2], 'run.value') } as const
+  return { fingerprints: [natural(parts[0], 'run.fingerprint')], ops: [put] }
 }
 
 function unpackPutRun(parts: readonly unknown[]): PutRun {

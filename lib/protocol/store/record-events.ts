@@ -11,7 +11,7 @@ import { displayTime } from './display-time.js'
 import type { StoreDraft } from './draft.js'
 import { rowKinds } from './rows.js'
 
-export function recordEvents(draft: StoreDraft, command: StoreCommand): void {
+export function recordEvents(draft: StoreDraft, command: Omit<StoreCommand, 'requestId'>): void {
   const { tables } = draft
   // Managers below feature level 3 store no events, and all managers must store the same.
   if (!supports(tables.cluster, 'events')) return
@@ -37,7 +37,7 @@ function forgetEvents({ tables }: StoreDraft, namespace: string): void {
 
 function add(
   { tables }: StoreDraft,
-  { who = '', atMs, wallMs }: StoreCommand,
+  { who = '', atMs, wallMs }: Pick<StoreCommand, 'who' | 'atMs' | 'wallMs'>,
   { kind, action, name, detail, lines, shortage, namespace }: EventFacts,
 ): void {
   if (namespace !== undefined && tables.namespace(namespace) === undefined) return

@@ -16,6 +16,7 @@ import { supports } from '../../model/capabilities.js'
 import type { CommandOutcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
+import type { Footprint } from '../../model/nodes/manager-memory.js'
 import type { AuditFacts } from '../../model/tenants/audit.js'
 import { AppliedIndexMarker } from './applied-index.js'
 import { type ApplyResult, applyCommand } from './apply.js'
@@ -34,8 +35,7 @@ import { Tables } from './tables.js'
 import type { StoreView } from './view.js'
 import type { RecordChange, StoreChange } from './watch/changes.js'
 import { type StoreWatchOptions, Watchers } from './watch/watch.js'
-import { type OpenRun, OpenWriteRun, type RunWrite } from './write-run.js'
-import type { Footprint } from '../../model/nodes/manager-memory.js'
+import { type OpenRun, OpenWriteRun, type RequestedWrite, seriesOf } from './write-run.js'
 
 /** Appends a command to the raft log and resolves with the outcome of applying it. */
 export type Propose = (
@@ -170,7 +170,7 @@ export class Store implements AsyncDisposable {
     this.time.advanceTo(entry.atMs)
     this.#commandTerm = term
     if ('ops' in entry) return this.#collect(applyCommand(tables, entry, index, term))
-    this.#run = 'writes' in entry ? new OpenWriteRun(tables, entry, index) : new OpenPutRun(tables, entry, index)
+    this.#run = 'series' in entry ? new OpenWriteRun(tables, entry, index) : new OpenPutRun(tables, entry, index)
     return this.#applyNextWrite(this.#run, term)
   }
 
@@ -372,7 +372,7 @@ export class Store implements AsyncDisposable {
    * because the two have separate memory limits. Never rejects.
    */
   async submitAll(
-    writes: readonly RunWrite[],
+    writes: readonly RequestedWrite[],
     { by, who, deadlineMs = 10_000 }: Pick<SubmitOptions, 'by' | 'who' | 'deadlineMs'>,
   ): Promise<readonly PromiseSettledResult<AcceptedOutcome>[]> {
     const run = this.#runOf(writes, by, who)
@@ -383,10 +383,12 @@ export class Store implements AsyncDisposable {
     const [data, ...more] = run.entries
     this.memory.count(run.growth, 1)
     try {
-      const { ofRun } = await this.#propose(data, { requestId: (writes[0] as RunWrite).requestId, deadlineMs, more })
+      const { ofRun } = await this.#propose(data, { requestId: (writes[0] as RequestedWrite).requestId, deadlineMs, more })
       this.#evictIfDue()
       assert(ofRun?.length === writes.length, 'the last entry of a run follows all others')
-      return ofRun.map((value) => (value.ok ? { status: 'fulfilled', value } : { status: 'rejected', reason: rejectionOf(value) }))
+      return ofRun.map((value) =>
+        value.ok ? { status: 'fulfilled', value } : { status: 'rejected', reason: rejectionOf(value) },
+      )
     } catch (reason) {
       return writes.map(() => ({ status: 'rejected', reason }))
     } finally {
@@ -398,19 +400,26 @@ export class Store implements AsyncDisposable {
    * Undefined if the writes must be submitted singly. That is so near the memory limit, which cannot refuse a part of a run, and
    * where the writes that add no data must still succeed.
    */
-  #runOf(writes: readonly RunWrite[], by: string, who: string | undefined) {
-    const [tables, ops] = [this.#tables, writes.flatMap((write) => write.ops)]
+  #runOf(writes: readonly RequestedWrite[], by: string, who: string | undefined) {
+    const [tables, ops] = [this.#tables, [] as Op[]]
+    // Several times faster than `flatMap`.
+    for (const write of writes) for (const op of write.ops) ops.push(op)
     const level = levelOf(tables.cluster)
     if (writes.length < 2 || !supports(level, 'batchedWrites') || !isLevelReached(tables, ops)) return undefined
     const growth = this.#growthAtMost(writes, by)
     if (this.memory.rejectionOf(tables, growth, ops) !== undefined) return undefined
     const isAnonymous = ops[0] === undefined || operationOf(ops[0]).isAnonymous
-    const entries = encodeRun({ ...this.time.stamp(ops, level), by, who: isAnonymous ? undefined : who, writes })
+    const entries = encodeRun({
+      ...this.time.stamp(ops, level),
+      by,
+      who: isAnonymous ? undefined : who,
+      series: seriesOf(writes),
+    })
     return entries && { entries, growth }
   }
 
   /** What one write frees is not counted, because that write may be refused. */
-  #growthAtMost(writes: readonly RunWrite[], by: string): Footprint {
+  #growthAtMost(writes: readonly RequestedWrite[], by: string): Footprint {
     const sum = { heapBytes: 0, bufferBytes: 0 }
     for (const { ops } of writes) {
       const growth = this.memory.growthOf(this.#tables, ops, by)

@@ -6,19 +6,40 @@
 
 import { type NumberedId, numberedId, numbersPerPrefix, readNumberedId } from '../../model/apps/numbered-id.js'
 import type { CommandHead, CommandOutcome } from '../../model/command.js'
-import { type ApplyResult, applyUnrecorded, recordOutcome, recordRun } from './apply.js'
+import { type ApplyResult, applyCommand, applyUnrecorded, recordOutcome, recordRun } from './apply.js'
 import type { Op } from './command.js'
 import type { Tables } from './tables.js'
 
 /** What would be a command of its own outside a run. */
 export interface RunWrite {
-  readonly requestId: string
   readonly fingerprints: readonly number[]
   readonly ops: readonly Op[]
 }
 
-export interface WriteRun extends Pick<CommandHead, 'atMs' | 'wallMs' | 'by' | 'who'> {
+export type RequestedWrite = RunWrite & Pick<CommandHead, 'requestId'>
+
+/** One write, or several whose request ids are numbered consecutively. */
+export interface Series {
+  /** That of the first write. */
+  readonly requestId: string
   readonly writes: readonly RunWrite[]
+}
+
+export interface WriteRun extends Pick<CommandHead, 'atMs' | 'wallMs' | 'by' | 'who'> {
+  readonly series: readonly Series[]
+}
+
+/** Groups the writes by their request ids, and keeps their order. */
+export function seriesOf(writes: readonly RequestedWrite[]): readonly Series[] {
+  const series: Series[] = []
+  for (let from = 0, to = 1; from < writes.length; from = to++) {
+    const { requestId } = writes[from] as RequestedWrite
+    const first = readNumberedId(requestId)
+    const end = first === undefined ? to : from + numbersPerPrefix - first.number
+    while (first !== undefined && to < end && writes[to]?.requestId === numberedId(first.prefix, first.number + to - from)) to++
+    series.push({ requestId, writes: writes.slice(from, to) })
+  }
+  return series
 }
 
 /**
@@ -35,8 +56,9 @@ export interface OpenRun {
   close(): void
 }
 
-/** Accepted writes with consecutive request ids, whose outcomes will share one `request` row. */
-interface Stretch extends NumberedId {
+/** Consecutive accepted writes of a series, whose outcomes will share one `request` row. */
+interface Stretch {
+  readonly id: string
   readonly outcome: CommandOutcome
   readonly fingerprints: number[]
   /** Either every write of a stretch has a result, or none has. */
@@ -48,6 +70,13 @@ export class OpenWriteRun implements OpenRun {
   readonly #tables: Tables
   readonly #run: WriteRun
   readonly #firstIndex: number
+  /** The position of the next write: its series, and its place in that. */
+  #seriesAt = 0
+  #writeAt = 0
+  /** The first id of the current series, if it is numbered. */
+  #first: NumberedId | undefined
+  /** No write of the current series is a retry, so none needs to be looked up. */
+  #isNew = false
   #stretch: Stretch | undefined
 
   constructor(tables: Tables, run: WriteRun, firstIndex: number) {
@@ -61,62 +90,57 @@ export class OpenWriteRun implements OpenRun {
   }
 
   get isComplete(): boolean {
-    return this.outcomes.length === this.#run.writes.length
+    return this.#seriesAt === this.#run.series.length
   }
 
   applyNext(term: number): ApplyResult {
-    const applied = this.#apply(this.#run.writes[this.outcomes.length] as RunWrite, term)
+    const { requestId, writes } = this.#series
+    if (this.#writeAt === 0) {
+      this.#first = readNumberedId(requestId)
+      this.#isNew = this.#first !== undefined && writes.length > 1 && !this.#tables.knowsAnyRequest(this.#first, writes.length)
+    }
+    const applied = this.#apply(writes[this.#writeAt] as RunWrite, term)
     this.outcomes.push(applied.outcome)
+    if (++this.#writeAt < writes.length) return applied
+    this.close()
+    this.#seriesAt++
+    this.#writeAt = 0
     return applied
   }
 
   close(): void {
-    if (this.#stretch === undefined) return
-    const { prefix, number, outcome, fingerprints, results } = this.#stretch
+    if (this.#stretch !== undefined) recordRun(this.#tables, { ...this.#stretch, isRun: true })
     this.#stretch = undefined
-    const id = numberedId(prefix, number)
-    if (fingerprints.length === 1) recordOutcome(this.#tables, { requestId: id, fingerprints }, outcome)
-    else recordRun(this.#tables, { id, outcome, fingerprints, isRun: true, results })
   }
 
-  #apply(write: RunWrite, term: number): ApplyResult {
-    const tables = this.#tables
-    const { requestId, fingerprints, ops } = write
-    // Any other id may repeat one of the stretch, which the tables do not show until it is closed.
-    if (requestId !== this.#nextId) this.close()
+  get #series(): Series {
+    return this.#run.series[this.#seriesAt] as Series
+  }
+
+  get #requestId(): string {
+    return this.#first === undefined ? this.#series.requestId : numberedId(this.#first.prefix, this.#first.number + this.#writeAt)
+  }
+
+  #apply({ fingerprints, ops }: RunWrite, term: number): ApplyResult {
+    const [tables, { atMs, wallMs, by, who }] = [this.#tables, this.#run]
+    if (!this.#isNew)
+      return applyCommand(tables, { requestId: this.#requestId, fingerprints, atMs, wallMs, by, who, ops }, this.nextIndex, term)
     tables.version = this.nextIndex
-    const known = tables.outcomeOf(requestId, fingerprints)
-    if (known !== undefined) {
+    const applied = applyUnrecorded(tables, { atMs, wallMs, by, who, ops }, term)
+    const { outcome } = applied
+    if (outcome.ok && fingerprints.length === 1) this.#addToStretch(fingerprints[0] as number, outcome)
+    else {
       this.close()
-      return { outcome: known, changes: [] }
+      recordOutcome(tables, { requestId: this.#requestId, fingerprints }, outcome)
     }
-    const { atMs, wallMs, by, who } = this.#run
-    const applied = applyUnrecorded(tables, { requestId, atMs, wallMs, by, who, ops }, term)
-    if (this.#addToStretch(write, applied.outcome)) return applied
-    this.close()
-    recordOutcome(tables, write, applied.outcome)
     return applied
   }
 
-  /** The request id that would extend the stretch. */
-  get #nextId(): string | undefined {
-    if (this.#stretch === undefined) return undefined
-    const number = this.#stretch.number + this.#stretch.fingerprints.length
-    return number < numbersPerPrefix ? numberedId(this.#stretch.prefix, number) : undefined
-  }
-
-  /** False if the outcome needs a row of its own. */
-  #addToStretch({ requestId, fingerprints }: RunWrite, outcome: CommandOutcome): boolean {
-    if (!outcome.ok || fingerprints.length !== 1) return false
+  #addToStretch(fingerprint: number, outcome: Extract<CommandOutcome, { ok: true }>): void {
     const { result } = outcome
     if ((result === undefined) !== (this.#stretch?.results === undefined)) this.close()
-    if (this.#stretch === undefined) {
-      const first = readNumberedId(requestId)
-      if (first === undefined) return false
-      this.#stretch = { ...first, outcome, fingerprints: [], results: result === undefined ? undefined : [] }
-    }
-    this.#stretch.fingerprints.push(fingerprints[0] as number)
+    this.#stretch ??= { id: this.#requestId, outcome, fingerprints: [], results: result === undefined ? undefined : [] }
+    this.#stretch.fingerprints.push(fingerprint)
     if (result !== undefined) this.#stretch.results?.push(result)
-    return true
   }
 }

@@ -13,7 +13,7 @@ import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { readParams } from '../../../protocol/contract/read-params.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { AcceptedOutcome, Store } from '../../../protocol/store/store.js'
-import type { RunWrite } from '../../../protocol/store/write-run.js'
+import type { RequestedWrite } from '../../../protocol/store/write-run.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { requestIdIn } from './visibility.js'
 import { fenced, submissionOf } from './writer.js'
@@ -34,7 +34,7 @@ export type SmallWrites<Methods extends UnaryMethod> = { readonly [M in Methods]
 
 type AnyWrite = SmallWrite<unknown, unknown>
 
-interface Planned extends RunWrite, Request {
+interface Planned extends RequestedWrite, Request {
   readonly write: AnyWrite
   readonly params: unknown
 }

@@ -8,12 +8,12 @@ import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
 import { sumBy } from '../../../base/values/sum.js'
 import { transactionItemsMax, ttlMsMax } from '../../../model/apps/kv.js'
-import type { Call } from '../call.js'
 import { levelFor } from '../../../model/capabilities.js'
-import { batchedWritesMax, batchMethod, requestIdSchema } from './batched-writes.js'
+import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List, Version } from '../objects.js'
 import { bytes, count, ref, key as text } from '../schemas.js'
+import { batchedWritesMax, batchMethod, requestIdSchema } from './batched-writes.js'
 import { key } from './key.js'
 
 /** A key with its value, and the version of its last write. */
@@ -307,7 +307,9 @@ export const kvMethods = {
   'kv.writes': defineMethod({ ...batchMethod, isQueued: true }),
   /** Like `kv.writes`, for plain puts. Only clients of 0.10.0 send it. */
   'kv.puts': defineMethod({
-    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestIdSchema, key, bytes])), v.maxLength(batchedWritesMax)) }),
+    params: v.strictObject({
+      puts: v.pipe(v.array(v.strictTuple([requestIdSchema, key, bytes])), v.maxLength(batchedWritesMax)),
+    }),
     result: returns<readonly unknown[]>(),
     target: [],
     access: 'everybody',

@@ -22,8 +22,8 @@ import { levelFor } from '../../../model/capabilities.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { batchMethod } from './batched-writes.js'
 import { count } from '../schemas.js'
+import { batchMethod } from './batched-writes.js'
 
 /** A process's exclusive right to run a singleton, a cron job or the leader's work. */
 export interface Turn {

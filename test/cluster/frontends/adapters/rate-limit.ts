@@ -52,6 +52,7 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
     const { apps, passed } = await start(input, own)
     t.equal(await passed(3), 9)
     t.equal(await (name === 'skipFailedRequests' ? apps[0].status().then(() => 1) : passed(5)), 1, `${name}: the limit is exact`)
+    t.equal(await passed(1), 0, 'every process learns that the limit is reached')
     writes.count = 0
     t.equal((await passed(5)) + (await passed(1)), 0)
     t.equal(writes.count, 0, `${name}: a client over its limit costs no write`)

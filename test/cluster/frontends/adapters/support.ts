@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { KV, Peer } from '../../../../lib/index.js'
+import { type CountingKV, countKey } from '../../../../lib/protocol/contract/apps/kv.js'
 import type { Teardown } from '../../support.js'
 
 /** Three members of one cluster. */
@@ -23,11 +24,11 @@ export class WriteCount {
   count = 0
 
   on({ kv }: Peer): { readonly kv: KV } {
-    const counted = (['put', 'delete', 'increment', 'transaction'] as const).map((name) => [
+    const counted = (['put', 'delete', 'increment', 'transaction', countKey] as const).map((name) => [
       name,
       (...args: unknown[]): unknown => {
         this.count++
-        return Reflect.apply(kv[name], kv, args)
+        return Reflect.apply((kv as KV & CountingKV)[name], kv, args)
       },
     ])
     return { kv: { ...kv, ...Object.fromEntries(counted) } }

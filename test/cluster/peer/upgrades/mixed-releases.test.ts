@@ -11,9 +11,11 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { minimumLevel, releaseLevel } from '../../../../lib/base/version.js'
 import { createQueue, RetryLaterError } from '../../../../lib/features/queues/index.js'
+import { rateLimitStore } from '../../../../lib/frontends/adapters/express-rate-limit.js'
 import { type Cluster, connect, makeFoundingToken, type ServiceSpec } from '../../../../lib/index.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { freePorts } from '../../../support/ports.js'
+import { testSmallWrites } from '../../../support/small-writes.js'
 import { get, webTask } from '../../../support/web.js'
 import { type Release, ReleaseYard } from '../../releases.js'
 import { eventually, freshDir, startPeer } from '../../support.js'
@@ -36,6 +38,28 @@ t.test(`release ${lastRelease} bootstraps with a token that expires`, { skip: la
   peer.announce('site', { http: '127.0.0.1:8080' })
   await eventually('the old peer reads the announcement', async () => old.endpoints.list({ service: 'site' }).length === 1)
   t.equal(old.status().cluster, peer.status().cluster)
+})
+
+t.test(`small writes work between this build and release ${lastRelease}`, { skip: lacksRelease(lastRelease) }, async (t) => {
+  const yard = new ReleaseYard(lastRelease)
+  t.teardown(() => yard.close())
+  const library = await yard.library(lastRelease)
+  const old = await library.createPeer({ name: 'old', listen: '127.0.0.1:0' })
+  t.teardown(() => old.stop())
+  await using client = await connect(await old.invite('manager'))
+  await testSmallWrites(t, client, 'new-client')
+  const store = rateLimitStore(client)
+  await store.init?.({ windowMs: 60_000, limit: 2 } as never)
+  for (const totalHits of [1, 2, 3]) t.match(await store.increment('visitor'), { totalHits })
+  const follower = await startPeer(t, { name: 'follower', dir: freshDir(t), join: await old.invite('manager') })
+  await testSmallWrites(t, follower, 'new-follower')
+  await testSmallWrites(t, old, 'old-leader')
+  await follower.stop()
+
+  const leader = await startPeer(t, { name: 'new', listen: '127.0.0.1:0' })
+  const oldClient = await library.connect(await leader.invite('manager'))
+  t.teardown(() => oldClient.stop())
+  await testSmallWrites(t, oldClient, 'old-client')
 })
 
 t.test(`a leader of release ${lastRelease} never drops a part of a step`, { skip: lacksRelease(lastRelease) }, async (t) => {

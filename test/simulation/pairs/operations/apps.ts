@@ -17,11 +17,11 @@ const graceMs = 1_300
 export const apps = {
   /** Writes keys with and without a TTL in batches. The former must expire on time, and the latter must survive. */
   sessions: {
-    methods: ['kv.put', 'kv.puts'],
+    methods: ['kv.put', 'kv.writes'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, checker, terminal, time } = sim
-      const { kv } = clusterOver(new WriteBatcher(terminal.caller), time.clock)
+      const { kv } = clusterOver(new WriteBatcher(terminal.caller, time.clock), time.clock)
       const readUntilGone = async (key: string, endMs: number): Promise<void> => {
         for (; (await operator.insist(() => kv.get(key))) !== undefined; await sim.sleep(200))
           if (time.nowMs > endMs + graceMs) return checker.finds({ promise: 'evidence', text: `${key} is read after its end` })
@@ -40,11 +40,11 @@ export const apps = {
   },
   /** Starts 300 puts at once. Every acknowledged put must be stored. */
   burst: {
-    methods: ['kv.put', 'kv.puts'],
+    methods: ['kv.put', 'kv.writes'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, checker, terminal, time } = sim
-      const { kv } = clusterOver(new CallQueue(new WriteBatcher(terminal.caller), time.clock), time.clock)
+      const { kv } = clusterOver(new CallQueue(new WriteBatcher(terminal.caller, time.clock), time.clock), time.clock)
       const [prefix, acknowledged] = [`burst${sim.serial()}/`, new Set<string>()]
       const attempt = { label: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
       const put = (key: string) =>

@@ -1,5 +1,5 @@
 /**
- * Tests `WriteBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. A put resolves to the key's
+ * Tests `WriteBatcher`, which combines a client's concurrent small writes into one call. A put resolves to the key's
  * version, which is its index in the Raft log. `sent` lists the RPC methods that reach the manager.
  */
 import { setImmediate } from 'node:timers/promises'
@@ -7,19 +7,18 @@ import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { WriteBatcher } from '../../../../lib/control/client/connection/write-batcher.js'
-import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { kvOver } from '../../../../lib/features/kv/client.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
-import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
+import { type ControlCaller, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../../lib/protocol/contract/read-params.js'
 import { Store } from '../../../../lib/protocol/store/index.js'
 
 const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'proposals' })
 
 /**
- * A KV client that calls a manager's real handlers through a batcher. `faults` fails proposals by request id.
+ * A KV client that calls a manager's real handlers through a batcher. `faults` fails proposals by request id, and calls by method.
  */
 async function setUp(faults: Record<string, Error> = {}) {
   const [clock, sent] = [new ManualClock(), [] as string[]]
@@ -31,21 +30,22 @@ async function setUp(faults: Record<string, Error> = {}) {
       return [data, ...more].map((entry) => store.apply(entry, { index: store.appliedIndex + 1 })).at(-1)!
     },
   })
-  const handlers = kvHandlers(store, writerOf(store))
+  const handlers = kvHandlers(store)
   const call = async (method: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
     sent.push(method)
+    if (method in faults) throw faults[method]
     return await handlers[method](readParams(method, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
-  const kv = kvOver(new WriteBatcher({ call } as unknown as ControlCaller), clock, undefined)
+  const kv = kvOver(new WriteBatcher({ call } as unknown as ControlCaller, clock), clock, undefined)
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
-  return { kv, putAll, sent, store }
+  return { kv, putAll, sent, store, clock, call }
 }
 
 t.test('concurrent puts share a call, and each gets its own version or error', async (t) => {
   const { putAll, sent } = await setUp()
   const rejected = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
   t.match(await putAll('a', 'b', '', 'c'), [{ value: 1 }, { value: 2 }, rejected, { value: 4 }])
-  t.same(sent, ['kv.puts'])
+  t.same(sent, ['kv.writes'])
   t.match(await putAll('c'), [{ value: 4 }], 'an unbatched retry gets the result of the batched put')
 })
 
@@ -58,9 +58,9 @@ t.test('calls keep their order, and a reused buffer keeps each value', async (t)
   t.same(found, ['a1', 'b2', 'd4', 'e6'])
 })
 
-t.test('a put is sent alone if it is large, conditional or abortable, or has a different timeout', async (t) => {
+t.test('a put is sent alone if it is large or abortable, or has a different timeout', async (t) => {
   const { signal } = new AbortController()
-  for (const [value, o] of [['v'.repeat(2_000)], ['v', { ifVersion: 'absent' }], ['v', { signal }]] as const) {
+  for (const [value, o] of [['v'.repeat(2_000)], ['v', { signal }]] as const) {
     const { kv, sent } = await setUp()
     await Promise.all(['a', 'b', 'c'].map((key) => kv.put(key, value, o)))
     t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
@@ -78,7 +78,7 @@ t.test('any number of puts is split into batches that a manager accepts', async 
   sent.length = 0
   await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
   t.equal(
-    sent.filter((method) => method === 'kv.puts').length,
+    sent.filter((method) => method === 'kv.writes').length,
     4,
     'at most four full batches are in flight, and the other puts are sent singly',
   )
@@ -92,27 +92,88 @@ t.test('a partly written batch is never reported as refused', async (t) => {
   t.match(none, [{ reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
 })
 
-t.test('a malformed batch is refused', async (t) => {
-  const value = Uint8Array.of(1)
-  // A valid entry is `[requestId, key, bytes]`.
-  for (const put of [['', 'k', value], ['r', '\ud800', value], ['r', 'k', 'text'], ['r', 'k'], null])
-    t.throws(() => readParams('kv.puts', { puts: [put] }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+t.test('every kind of small write shares the call, also with a slightly different timeout', async (t) => {
+  const { kv, sent } = await setUp()
+  const results = await Promise.all([
+    kv.put('a', 'v', { ifVersion: 'absent', ttlMs: 1_000 }),
+    kv.increment('b', 7, { deadlineMs: 9_990 }),
+    kv.touch('c', { ttlMs: 1_000 }),
+    kv.delete('d'),
+  ])
+  t.same([results, sent], [[1, 7, false, undefined], ['kv.writes']])
+})
+
+t.test('a lone write is sent as itself, before the event loop turns', async (t) => {
+  const { kv, sent } = await setUp()
+  t.equal(await Promise.race([setImmediate('late'), kv.increment('a')]), 1)
+  t.same(sent, ['kv.increment'])
+})
+
+t.test('a batched method has the access rules, the audit policy and the lane of its batch', async (t) => {
+  for (const method of methodNames) {
+    const traits = traitsOf(method)
+    if (traits.effect !== 'write' || traits.batch === undefined) continue
+    const [own, shared] = [traits, traitsOf(traits.batch.method)].map((each) => [
+      each.access,
+      each.keyRole,
+      each.audit,
+      each.lane,
+    ])
+    t.strictSame(own, shared, method)
+  }
+})
+
+t.test('a manager of the last release gets the writes singly, and a batch again after a minute', async (t) => {
+  const faults: Record<string, Error> = { 'kv.writes': new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: '' }) }
+  const { putAll, sent, clock } = await setUp(faults)
+  t.match(await putAll('a', 'b'), [{ value: 1 }, { value: 2 }])
+  await putAll('c', 'd')
+  t.same(sent.splice(0), ['kv.writes', 'kv.put', 'kv.put', 'kv.put', 'kv.put'])
+  delete faults['kv.writes']
+  clock.advance(60_000)
+  await putAll('e', 'f')
+  t.same(sent, ['kv.writes'])
+})
+
+t.test('a write that is sent again singly is never reported as not applied', async (t) => {
+  const { putAll } = await setUp({
+    'kv.writes': new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: '' }),
+    'id b': busy,
+  })
+  t.match(await putAll('a', 'b'), [
+    { value: 1 },
+    { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId: 'id b' } } },
+  ])
+})
+
+t.test('a malformed write fails alone, and a batch carries no other method', async (t) => {
+  const { call } = await setUp()
+  const writes = [
+    ['1', 'kv.increment', { key: 'a', by: 0.5 }],
+    ['2', 'cluster.level', {}],
+    ['3', 'claims.drop', { ticket: 't' }],
+    ['4', 'kv.increment', { key: 'a', by: 2 }],
+  ]
+  const invalid = { code: 'ERR_SKEIN_INVALID_OPTION' }
+  t.match(await call('kv.writes' as never, { writes }, { requestId: '1', deadlineMs: 1_000 }), [invalid, invalid, invalid, 2])
+  for (const write of [['', 'kv.put', {}], ['r', 1, {}], ['r', 'kv.put'], null])
+    t.throws(() => readParams('kv.writes', { writes: [write] }), invalid)
 })
 
 t.test('while a put awaits its response, the puts of separate callbacks share a call', async (t) => {
   const [sent, responded] = [[] as string[], Promise.withResolvers<void>()]
-  const call = async (method: string, { puts }: { puts?: unknown[] }) => {
+  const call = async (method: string, { writes: puts }: { writes?: unknown[] }) => {
     sent.push(`${method} ${puts?.length ?? 1}`)
     await responded.promise
     return puts?.map(() => 1) ?? 1
   }
-  const batcher = new WriteBatcher({ call } as unknown as ControlCaller)
+  const batcher = new WriteBatcher({ call } as unknown as ControlCaller, new ManualClock())
   const put = (key: string) => batcher.call('kv.put', { key, value: new Uint8Array() }, { requestId: key, deadlineMs: 1_000 })
   const puts = ['a', 'b', 'c', 'd', 'e'].map((key) => setImmediate(key).then(put))
   await setImmediate()
   await setImmediate()
   // Each entry is the method and its number of puts.
-  t.same(sent, ['kv.put 1', 'kv.puts 4'])
+  t.same(sent, ['kv.put 1', 'kv.writes 4'])
   responded.resolve()
   t.same(await Promise.all(puts), [1, 1, 1, 1, 1])
 })

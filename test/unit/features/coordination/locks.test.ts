@@ -248,3 +248,20 @@ t.test(
     t.ok((await cluster.settle(burst('cut'))).every(({ status }) => status === 'rejected'))
   },
 )
+
+t.test('a signal that is first read after the release gives the release as its reason', async (t) => {
+  const { cluster, a, lock } = await withHeldLock()
+  await cluster.settle(lock.release())
+  a.network = 'cut'
+  await cluster.run(31_000)
+  t.match(lock.signal.reason, { code: 'ERR_SKEIN_ABORTED', message: 'lock x was released' })
+  t.equal(lock.signal, { ...lock }.signal, 'a copy of the lock has the same signal')
+})
+
+t.test('a signal that is first read after the loss gives the loss as its reason, despite a release', async (t) => {
+  const { cluster, a, lock } = await withHeldLock()
+  a.network = 'cut'
+  await cluster.run(11_000)
+  await cluster.settle(lock.release())
+  t.match(lock.signal.reason, { code: 'ERR_SKEIN_LEASE_LOST' })
+})

@@ -6,7 +6,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
-import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { EventRecorder } from '../../../../lib/control/manager/controllers/event-recorder.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
@@ -77,7 +76,7 @@ t.test('keys expire at their time, unless a later write replaced the lifetime', 
 
 t.test('reads skip a key that expired while no leader could delete it', async (t) => {
   const { store, submit, pass } = await open()
-  const handlers = kvHandlers(store, writerOf(store))
+  const handlers = kvHandlers(store)
   const context = { requestId: 'id', deadlineMs: 1_000, namespace: 'default', principal: { role: 'app' } } as const
   await submit(...ttl('ended', 100), ...ttl('later', 60_000))
   await pass(5_000)

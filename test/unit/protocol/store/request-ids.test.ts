@@ -39,7 +39,7 @@ t.test('every write has a target, or a reason to have none', async (t) => {
     'topics.send',
     'topics.poll',
   ]
-  const checkedPerItem = ['kv.puts']
+  const checkedPerItem = ['kv.puts', 'kv.writes', 'claims.writes']
   const without = methodNames.filter((method) => {
     const traits = traitsOf(method)
     return traits.effect === 'write' && !('of' in traits.target) && traits.target.length === 0

@@ -12,7 +12,8 @@ export class KeyLifetimes {
   readonly #counts = new Map<string, number>()
 
   replace(was: KeyValue | undefined, now: KeyValue | undefined): void {
-    if (was?.expiresAtMs !== undefined) this.#byTime.delete(timeKey(was))
+    // A counter keeps its expiry, and replacing an entry costs less than deleting and inserting it.
+    if (was?.expiresAtMs !== undefined && was.expiresAtMs !== now?.expiresAtMs) this.#byTime.delete(timeKey(was))
     if (was?.lease !== undefined) this.#byLease.delete(leasePrefix(was.lease) + was.key)
     if (now?.expiresAtMs !== undefined) this.#byTime.set(timeKey(now), now)
     if (now?.lease !== undefined) this.#byLease.set(leasePrefix(now.lease) + now.key, now)

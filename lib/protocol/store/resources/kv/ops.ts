@@ -93,7 +93,12 @@ export const kvOps = {
 }
 
 function putKey(draft: StoreDraft, op: FieldsOf<typeof put> & InNamespace): void {
-  const [{ key, value, ifVersion, namespace }, { tables, version }] = [op, draft]
+  const [{ key, value, namespace }, { version }] = [op, draft]
+  checkPut(draft, op)
+  draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
+}
+
+function checkPut({ tables }: StoreDraft, { key, value, ifVersion, namespace }: FieldsOf<typeof put> & InNamespace): void {
   rejectOver('key', Buffer.byteLength(key), keyBytesMax)
   rejectOver('value', value.byteLength, valueBytesMax)
   if (key === '')
@@ -106,7 +111,6 @@ function putKey(draft: StoreDraft, op: FieldsOf<typeof put> & InNamespace): void
     if (was === undefined) checkTenantCapacity(tables, namespace, 'keys', tables.keyUse.keys, { subject, more: 1 })
     checkTenantCapacity(tables, namespace, 'keyBytes', tables.keyUse.keyBytes, { subject, more: grownBytes })
   } else if (grownBytes > 0) rejectOver('all keys together', tables.keysBytes + grownBytes, allKeysBytesMax)
-  draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }
 
 /** A count added to an expired key would be deleted with it a moment later. */
@@ -128,11 +132,12 @@ function writeCounter(
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'counter', reason: 'wrong-value' })
   }
   const value = digitsOf(sum)
-  putKey(draft, namespace === undefined ? { key, value } : { key, value, namespace })
-  // The put has removed the key's lifetime.
-  if (was === undefined) {
-    if (op.ttlMs !== undefined) setKeyLifetime(draft, op)
-  } else if ((was.expiresAtMs ?? was.lease) !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
+  const put = namespace === undefined ? { key, value } : { key, value, namespace }
+  if (was !== undefined && (was.expiresAtMs ?? was.lease) !== undefined) {
+    checkPut(draft, put)
+    draft.write(keyRow(was, { ...was, value, version: draft.version }))
+  } else putKey(draft, put)
+  if (was === undefined && op.ttlMs !== undefined) setKeyLifetime(draft, op)
   return sum
 }
 

@@ -131,6 +131,9 @@ export const leaseOps = {
         ...(timetable && { timetable }),
         ...(slots !== undefined && { slots }),
       }
+      // A free lock is the common case. Writing it as granted gives the same row as `grantNext`, at half the cost.
+      if (kind === 'lock' && holder === undefined && slots === undefined)
+        return draft.write({ kind: 'claim', key: ticketKey(claim), record: Object.assign(claim, { fence: fenceOf(draft) }) })
       // A duty, unlike a lock, needs a record for the history of its runs.
       if (kind !== 'lock') reserveDuty(draft, claim)
       draft.write({ kind: 'claim', key: ticketKey(claim), record: claim })

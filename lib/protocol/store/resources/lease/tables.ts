@@ -30,6 +30,8 @@ export class LeaseTables {
   readonly #counts = { lease: new NamespaceCounter(), claim: new NamespaceCounter(), duty: new NamespaceCounter() }
   readonly #claims = new Map<string, LeaseClaim>()
   readonly #queues = new SortedTable<LeaseClaim>()
+  /** By `nameKey`. Most locks are free, and reading `#queues` makes its next write copy a chunk. */
+  readonly #queueLengths = new Map<string, number>()
   readonly #claimsByLease = new SortedTable<LeaseClaim>()
   readonly #loads = new Map<string, number>()
   readonly #duties = new SortedTable<DutyRecord>()
@@ -81,7 +83,7 @@ export class LeaseTables {
   }
   /** Holders first, then the waiting claims in order of asking. */
   queue(key: string): Iterable<LeaseClaim> {
-    return this.#queues.valuesWithPrefix(`${key}\0`)
+    return this.#queueLengths.has(key) ? this.#queues.valuesWithPrefix(`${key}\0`) : []
   }
   claimsOfLease(lease: string): Iterable<LeaseClaim> {
     return this.#claimsByLease.valuesWithPrefix(`${lease}\0`)
@@ -163,12 +165,14 @@ export class LeaseTables {
       this.#claims.delete(ticket)
       this.#queues.delete(queueKey(was))
       this.#claimsByLease.delete(`${was.lease}\0${ticket}`)
+      addTo(this.#queueLengths, nameKey(was), -1)
       this.#addLoad(was, -1)
     }
     if (claim === undefined) return
     this.#claims.set(ticket, claim)
     this.#queues.set(queueKey(claim), claim)
     this.#claimsByLease.set(`${claim.lease}\0${ticket}`, claim)
+    addTo(this.#queueLengths, nameKey(claim), 1)
     this.#addLoad(claim, 1)
   }
 

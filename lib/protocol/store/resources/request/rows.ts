@@ -5,10 +5,11 @@
  */
 
 import { anything, array, boolean, integer, natural, string } from '../../../../base/wire/decode.js'
-import { type NumberedId, numberedId } from '../../../../model/apps/numbered-id.js'
+import { type NumberedId, numberedId, readNumberedId } from '../../../../model/apps/numbered-id.js'
 import type { CommandOutcome } from '../../../../model/command.js'
 import { counts, type Form, fields, maybe, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
+import { addTo } from '../task/task-counts.js'
 import { type AppliedRequest, RunIndex } from './runs.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
@@ -29,7 +30,13 @@ const outcomeForm: Form<CommandOutcome> = {
 
 /** The first two fields are always encoded. The others are omitted if they are unset. */
 const requestForm = fields<AppliedRequest>(
-  { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)), results: maybe(plain(array(integer))) },
+  {
+    id: text,
+    outcome: outcomeForm,
+    fingerprints: maybe(counts),
+    isRun: maybe(plain(boolean)),
+    results: maybe(plain(array(integer))),
+  },
   2,
 )
 
@@ -40,6 +47,14 @@ export const requests = defineResource({
     const ring: (AppliedRequest | undefined)[] = []
     const byId = new Map<string, AppliedRequest>()
     const runs = new RunIndex()
+    /** The number of rows in `byId` for each prefix of numbered ids. */
+    const singles = new Map<string, number>()
+    const index = (request: AppliedRequest, by: 1 | -1): void => {
+      if (by === 1) byId.set(request.id, request)
+      else byId.delete(request.id)
+      const numbered = readNumberedId(request.id)
+      if (numbered !== undefined) addTo(singles, numbered.prefix, by)
+    }
     return {
       tables: {
         request: {
@@ -47,9 +62,9 @@ export const requests = defineResource({
           put(position, request) {
             const was = ring[position]
             if (was?.isRun) runs.delete(was)
-            else if (was !== undefined) byId.delete(was.id)
+            else if (was !== undefined) index(was, -1)
             if (request?.isRun) runs.add(request)
-            else if (request !== undefined) byId.set(request.id, request)
+            else if (request !== undefined) index(request, 1)
             ring[position] = request
           },
           rows: () => requestRows(ring.slice(0, requestsRetained)),
@@ -63,7 +78,8 @@ export const requests = defineResource({
         },
         /** Whether one of `count` consecutive ids has an outcome. */
         knowsAnyRequest(first: NumberedId, count: number): boolean {
-          for (let at = 0; at < count; at++) if (byId.has(numberedId(first.prefix, first.number + at))) return true
+          if (singles.has(first.prefix))
+            for (let at = 0; at < count; at++) if (byId.has(numberedId(first.prefix, first.number + at))) return true
           return runs.overlap(first, count)
         },
         hasRequestAt: (position: number): boolean => ring[position] !== undefined,

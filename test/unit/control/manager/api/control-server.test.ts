@@ -7,7 +7,6 @@ import { type ErrorCode, type ErrorDetail, SkeinError } from '../../../../../lib
 import { ControlServer } from '../../../../../lib/control/manager/api/control-server.js'
 import type { ControlDeps } from '../../../../../lib/control/manager/api/deps.js'
 import type { FeatureHandlers } from '../../../../../lib/control/manager/api/handler-table.js'
-import { writerOf } from '../../../../../lib/control/manager/api/writer.js'
 import { kvHandlers } from '../../../../../lib/features/kv/handlers.js'
 import { ManualClock } from '../../../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../../../lib/protocol/contract/call.js'
@@ -247,5 +246,5 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
 
 function serverOf(fake: object): ControlServer {
   const deps = fake as ControlDeps
-  return new ControlServer(deps, kvHandlers(deps.store, writerOf(deps.store)) as FeatureHandlers)
+  return new ControlServer(deps, kvHandlers(deps.store) as FeatureHandlers)
 }
