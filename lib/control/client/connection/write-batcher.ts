@@ -26,6 +26,9 @@ const deadlineSpread = 0.01
 /** After a peer of the last release has refused a batch, writes are sent singly for this long. */
 const unbatchedMs = 60_000
 
+/** Keys come first, so that the release of a lock does not overtake a write that was made under it. */
+const sendingOrder: readonly BatchMethod[] = ['kv.writes', 'claims.writes']
+
 interface Waiting {
   readonly method: UnaryMethod
   readonly params: MethodParams<UnaryMethod>
@@ -44,14 +47,16 @@ interface Batch {
  * Batches small writes that are made at the same moment, such as puts, increments and lock requests, into one call. Even the first
  * write waits for its batch: sending it at once would cost every manager a second disk sync.
  *
- * Each write keeps its own request id, result and error, and calls keep their order. The caller must not change the parameters
- * after the call.
+ * Each write keeps its own request id, result and error. The writes of one batch method keep their order, and no other call
+ * overtakes them. The caller must not change the parameters after the call.
  */
 export class WriteBatcher implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Pick<Clock, 'now'>
-  /** The batch that is being collected, if any. */
-  #batch: Batch | undefined
+  /** The batches that are being collected. */
+  readonly #batches = new Map<BatchMethod, Batch>()
+  /** An app's reads wait for those batches. Sending the batches early would split them into many. */
+  #reads: (() => void)[] = []
   /** The number of small writes that await a response, counted separately for batched and single writes. */
   #batchedInFlight = 0
   #singleInFlight = 0
@@ -66,9 +71,10 @@ export class WriteBatcher implements ControlCaller {
 
   call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const batchMethod = this.#mayBatch ? batchMethodOf(method, params, head) : undefined
-    if (this.#batch !== undefined && !(batchMethod === this.#batch.method && fits(this.#batch.head, head))) this.#flush()
-    if (batchMethod === undefined) return this.#caller.call(method, params, head)
-    const { writes } = this.#batch ?? this.#open(batchMethod, head)
+    if (batchMethod === undefined) return this.#callAfterBatches(method, params, head)
+    const open = this.#batches.get(batchMethod)
+    if (open !== undefined && !fits(open.head, head)) this.#flush()
+    const { writes } = this.#batches.get(batchMethod) ?? this.#open(batchMethod, head)
     const result = Promise.withResolvers<unknown>()
     if (writes.push({ method, params, head, result }) === batchedWritesMax) this.#flush()
     return result.promise as Promise<MethodResult<M>>
@@ -84,6 +90,17 @@ export class WriteBatcher implements ControlCaller {
     return this.#caller.stream(method, params, signal, head)
   }
 
+  #callAfterBatches<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
+    const { effect, isQueued } = traitsOf(method)
+    if (this.#batches.size > 0 && effect === 'read' && isQueued) {
+      const turn = Promise.withResolvers<MethodResult<M>>()
+      this.#reads.push(() => turn.resolve(Promise.try(() => this.#caller.call(method, params, head))))
+      return turn.promise
+    }
+    this.#flush()
+    return this.#caller.call(method, params, head)
+  }
+
   get #mayBatch(): boolean {
     if (this.#unbatchedUntilMs !== undefined && this.#clock.now() >= this.#unbatchedUntilMs) this.#unbatchedUntilMs = undefined
     return this.#unbatchedUntilMs === undefined && this.#batchedInFlight < batchedInFlightMax
@@ -91,18 +108,20 @@ export class WriteBatcher implements ControlCaller {
 
   /** While earlier writes await their responses, the batch stays open for the other timers and requests of this event loop turn. */
   #open(method: BatchMethod, head: CallHead): Batch {
-    if (this.#batchedInFlight + this.#singleInFlight > 0) realTimers.setImmediate(() => this.#flush())
-    else queueMicrotask(() => this.#flush())
-    this.#batch = { method, head, writes: [] }
-    return this.#batch
+    if (this.#batches.size === 0) {
+      if (this.#batchedInFlight + this.#singleInFlight > 0) realTimers.setImmediate(() => this.#flush())
+      else queueMicrotask(() => this.#flush())
+    }
+    return this.#batches.getOrInsert(method, { method, head, writes: [] })
   }
 
   #flush(): void {
-    const batch = this.#batch
-    if (batch === undefined) return
-    this.#batch = undefined
-    if (batch.writes.length > 1) void this.#sendTogether(batch)
-    else for (const write of batch.writes) void this.#sendAlone(write)
+    if (this.#batches.size === 0) return
+    const [batches, reads] = [sendingOrder.flatMap((method) => this.#batches.get(method) ?? []), this.#reads]
+    this.#batches.clear()
+    this.#reads = []
+    for (const batch of batches) void (batch.writes.length > 1 ? this.#sendTogether(batch) : this.#sendAlone(batch.writes[0] as Waiting))
+    for (const send of reads) send()
   }
 
   /** Never rejects. */

@@ -177,3 +177,17 @@ t.test('while a put awaits its response, the puts of separate callbacks share a 
   responded.resolve()
   t.same(await Promise.all(puts), [1, 1, 1, 1, 1])
 })
+
+t.test('reads and locks do not split a batch of keys, and are sent after it', async (t) => {
+  const sent: string[] = []
+  const call = async (method: string) => [sent.push(method), 1]
+  const batcher = new WriteBatcher({ call } as unknown as ControlCaller, new ManualClock())
+  const head = { requestId: 'id', deadlineMs: 1_000 }
+  const round = () => [
+    batcher.call('claims.drop', { ticket: 't' }, head),
+    batcher.call('kv.increment', { key: 'k', by: 1 }, head),
+    batcher.call('kv.read', { key: 'k' }, head),
+  ]
+  await Promise.all([...round(), ...round(), batcher.call('kv.put', { key: 'k', value: new Uint8Array(2_000) }, head)])
+  t.same(sent, ['kv.writes', 'claims.writes', 'kv.read', 'kv.read', 'kv.put'])
+})
