@@ -53,8 +53,11 @@ interface Batch {
 export class WriteBatcher implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Pick<Clock, 'now'>
-  /** The batches that are being collected. */
-  readonly #batches = new Map<BatchMethod, Batch>()
+  /**
+   * The batches that are being collected. Not a `Map`, whose cleared tables would keep each batch alive until a full garbage
+   * collection.
+   */
+  #batches: { [Method in BatchMethod]?: Batch } | undefined
   /** An app's reads wait for those batches. Sending the batches early would split them into many. */
   #reads: (() => void)[] = []
   /** The number of small writes that await a response, counted separately for batched and single writes. */
@@ -72,9 +75,9 @@ export class WriteBatcher implements ControlCaller {
   call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const batchMethod = this.#mayBatch ? batchMethodOf(method, params, head) : undefined
     if (batchMethod === undefined) return this.#callAfterBatches(method, params, head)
-    const open = this.#batches.get(batchMethod)
+    const open = this.#batches?.[batchMethod]
     if (open !== undefined && !fits(open.head, head)) this.#flush()
-    const { writes } = this.#batches.get(batchMethod) ?? this.#open(batchMethod, head)
+    const { writes } = this.#batches?.[batchMethod] ?? this.#open(batchMethod, head)
     const result = Promise.withResolvers<unknown>()
     if (writes.push({ method, params, head, result }) === batchedWritesMax) this.#flush()
     return result.promise as Promise<MethodResult<M>>
@@ -92,7 +95,7 @@ export class WriteBatcher implements ControlCaller {
 
   #callAfterBatches<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const { effect, isQueued } = traitsOf(method)
-    if (this.#batches.size > 0 && effect === 'read' && isQueued) {
+    if (this.#batches !== undefined && effect === 'read' && isQueued) {
       const turn = Promise.withResolvers<MethodResult<M>>()
       this.#reads.push(() => turn.resolve(Promise.try(() => this.#caller.call(method, params, head))))
       return turn.promise
@@ -108,19 +111,22 @@ export class WriteBatcher implements ControlCaller {
 
   /** While earlier writes await their responses, the batch stays open for the other timers and requests of this event loop turn. */
   #open(method: BatchMethod, head: CallHead): Batch {
-    if (this.#batches.size === 0) {
+    if (this.#batches === undefined) {
       if (this.#batchedInFlight + this.#singleInFlight > 0) realTimers.setImmediate(() => this.#flush())
       else queueMicrotask(() => this.#flush())
     }
-    return this.#batches.getOrInsert(method, { method, head, writes: [] })
+    const batch = { method, head, writes: [] }
+    this.#batches = { ...this.#batches, [method]: batch }
+    return batch
   }
 
   #flush(): void {
-    if (this.#batches.size === 0) return
-    const [batches, reads] = [sendingOrder.flatMap((method) => this.#batches.get(method) ?? []), this.#reads]
-    this.#batches.clear()
+    const [open, reads] = [this.#batches, this.#reads]
+    if (open === undefined) return
+    this.#batches = undefined
     this.#reads = []
-    for (const batch of batches) void (batch.writes.length > 1 ? this.#sendTogether(batch) : this.#sendAlone(batch.writes[0] as Waiting))
+    for (const batch of sendingOrder.flatMap((method) => open[method] ?? []))
+      void (batch.writes.length > 1 ? this.#sendTogether(batch) : this.#sendAlone(batch.writes[0] as Waiting))
     for (const send of reads) send()
   }
 

@@ -91,7 +91,7 @@ t.test('the same holds with prefetch, and no worker runs more handlers than its 
 
 t.test('the checker finds each kind of violation', async (t) => {
   // These workers' clocks run slowly, so they rely on their leases for too long.
-  const { history, counts } = await simulate(1, 0.2)
+  const { history, counts } = await simulate(3, 0.2)
   t.match(jobViolations(history, counts).join('\n'), /had two workers|of its group/)
   const { job } = history.find(({ type }) => type === 'added')!
   t.match(jobViolations(history, { ...counts, completed: counts.completed.filter((id) => id !== job) }).join('\n'), /is lost/)

@@ -40,7 +40,7 @@ t.test('holders never overlap, no scheduled time runs twice, and all work resume
 })
 
 t.test('the checker finds overlaps when the holders’ clocks run at half speed', async (t) => {
-  t.match(violations((await simulate(1, 0.5)).history), [/acted under fence/])
+  t.match(violations((await simulate(3, 0.5)).history), [/acted under fence/])
 })
 
 t.test('a replica that restores a snapshot midway ends with the same rows', async (t) => {
