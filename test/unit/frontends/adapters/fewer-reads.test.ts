@@ -50,7 +50,7 @@ t.test('processes that count at once never pass more than the limit', async (t) 
 })
 
 t.test('the counts equal those of a cluster at the last feature level, which reads before each write', async (t) => {
-  const step = fc.tuple(fc.nat(1), fc.constantFrom(1, 1, 2, 3, 'decrement', 'reset', 'get' as const))
+  const step = fc.tuple(fc.nat(1), fc.constantFrom(...([1, 1, 2, 3, 'decrement', 'reset', 'get'] as const)))
   const property = fc.asyncProperty(fc.nat(5), fc.array(step, { maxLength: 30, size: 'max' }), async (limit, steps) => {
     const seen: unknown[][] = []
     for (const level of [newestLevel, { op: 'cluster.level', level: minimumLevel } as const]) {
