@@ -406,13 +406,13 @@ function claimStorage({ id, storage }: RaftOptions): void {
 }
 
 function forgottenStep(message: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `RawNode.${message}`, { what: 'RawNode' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `RawNode.${message}`, { what: 'RawNode', reason: 'not-applicable' })
 }
 
 /** A trip through JSON spoils all bytes of a message, so one entry tells. */
 function rejectLostBytes({ type, from, entries, context, snapshot }: Message): void {
   const bytes = entries[0]?.data ?? snapshot?.data ?? context
-  if (bytes === null || bytes === undefined || ArrayBuffer.isView(bytes)) return
+  if (typeof bytes !== 'object' || bytes === null || ArrayBuffer.isView(bytes)) return
   const message = `${type} from ${from}: its data is no Uint8Array. To send messages as text, use encodeMessage and decodeMessage`
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: 'data' })
 }
