@@ -312,7 +312,7 @@ t.test('the checker agrees with brute force on tiny histories, many with equal t
       })
   const histories = fc.constantFrom(0, 1, 2, 6).chain((timeMax) => fc.array(operation(timeMax), { maxLength: 6 }))
   const counts = { linearizable: 0, violated: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(histories, (history) => {
       const expected = hasOrder(history, {}) ? 'linearizable' : 'violated'
       counts[expected]++
