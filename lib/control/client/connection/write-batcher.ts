@@ -64,6 +64,8 @@ export class WriteBatcher implements ControlCaller {
   #batchedInFlight = 0
   #singleInFlight = 0
   #unbatchedUntilMs: number | undefined
+  /** False until a manager has answered a batch, and again after one has refused the method. */
+  #isSupported = false
   readonly stopping?: AbortSignal
 
   constructor(caller: ControlCaller, clock: Pick<Clock, 'now'>) {
@@ -76,10 +78,10 @@ export class WriteBatcher implements ControlCaller {
     const batchMethod = this.#mayBatch ? batchMethodOf(method, params, head) : undefined
     if (batchMethod === undefined) return this.#callAfterBatches(method, params, head)
     const open = this.#batches?.[batchMethod]
-    if (open !== undefined && !fits(open.head, head)) this.#flush()
+    if (open !== undefined && !fits(open.head, head)) this.#flushBefore(params)
     const { writes } = this.#batches?.[batchMethod] ?? this.#open(batchMethod, head)
     const result = Promise.withResolvers<unknown>()
-    if (writes.push({ method, params, head, result }) === batchedWritesMax) this.#flush()
+    if (writes.push({ method, params, head, result }) === batchedWritesMax) this.#flushBefore(params)
     return result.promise as Promise<MethodResult<M>>
   }
 
@@ -100,7 +102,7 @@ export class WriteBatcher implements ControlCaller {
       this.#reads.push(() => turn.resolve(Promise.try(() => this.#caller.call(method, params, head))))
       return turn.promise
     }
-    this.#flush()
+    this.#flushBefore(params)
     return this.#caller.call(method, params, head)
   }
 
@@ -120,13 +122,26 @@ export class WriteBatcher implements ControlCaller {
     return batch
   }
 
-  #flush(): void {
+  /**
+   * Sends the open batches in the middle of a burst. A manager of the last release refuses a batch, and the next write to one of its
+   * keys would overtake the writes that are sent again. So in that case, they are sent singly at once.
+   * @param params Of the call that does not fit, or that has filled the batch.
+   */
+  #flushBefore(params: unknown): void {
+    const writes = this.#isSupported ? undefined : this.#batches?.['kv.writes']?.writes
+    const sharesKey = (each: Waiting): boolean =>
+      each.params !== params && keysOf(each.params).some((key) => keysOf(params).includes(key))
+    this.#flush(writes?.some(sharesKey))
+  }
+
+  #flush(isSingly = false): void {
     const [open, reads] = [this.#batches, this.#reads]
     if (open === undefined) return
     this.#batches = undefined
     this.#reads = []
     for (const batch of sendingOrder.flatMap((method) => open[method] ?? []))
-      void (batch.writes.length > 1 ? this.#sendTogether(batch) : this.#sendAlone(batch.writes[0] as Waiting))
+      if (batch.writes.length > 1 && !isSingly) void this.#sendTogether(batch)
+      else for (const write of batch.writes) void this.#sendAlone(write)
     for (const send of reads) send()
   }
 
@@ -138,6 +153,7 @@ export class WriteBatcher implements ControlCaller {
       const deadlineMs = writes.reduce((least, each) => Math.min(least, each.head.deadlineMs), head.deadlineMs)
       const params = { writes: writes.map((each) => [each.head.requestId, each.method, each.params] as const) }
       const responses = await this.#caller.call(method, params, { ...head, deadlineMs })
+      this.#isSupported = true
       writes.forEach(({ result }, at) => {
         const response = responses[at]
         // In a manager's process, the detail is the one that the store keeps for retries.
@@ -146,7 +162,7 @@ export class WriteBatcher implements ControlCaller {
       })
     } catch (error) {
       const isUnsupported = isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')
-      if (isUnsupported) this.#unbatchedUntilMs = this.#clock.now() + unbatchedMs
+      if (isUnsupported) [this.#isSupported, this.#unbatchedUntilMs] = [false, this.#clock.now() + unbatchedMs]
       // A forbidden write is sent again too, so that its error and its audit entry name its own method.
       if (isUnsupported || isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) for (const write of writes) this.#resend(write, sentMs)
       else for (const write of writes) write.result.reject(errorOf(write, method, error))
@@ -184,6 +200,13 @@ function batchMethodOf(method: UnaryMethod, params: unknown, head: CallHead): Ba
   if (traits.effect !== 'write' || traits.batch === undefined || (head.signal ?? head.by ?? head.deploy) !== undefined)
     return undefined
   return traits.batch.isSmall?.(params as never) === false ? undefined : traits.batch.method
+}
+
+/** The keys that a write names. */
+function keysOf(params: unknown): readonly string[] {
+  const { key, checks, writes } = (params ?? {}) as Partial<MethodParams<'kv.put'> & MethodParams<'kv.transaction'>>
+  if (key !== undefined) return [key]
+  return Array.isArray(checks) && Array.isArray(writes) ? [...checks, ...writes].map((each) => each.key) : []
 }
 
 function fits(first: CallHead, { namespace, deadlineMs }: CallHead): boolean {

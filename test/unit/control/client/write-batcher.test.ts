@@ -135,6 +135,21 @@ t.test('a manager of the last release gets the writes singly, and a batch again 
   t.same(sent, ['kv.writes'])
 })
 
+t.test('the writes of one key keep their order when a manager of the last release refuses their batch', async (t) => {
+  const small = (length: number) => Array.from({ length }, (_, at) => [`v${at}`, {}] as const)
+  const bursts = {
+    'a large value': [...small(3), ['v'.repeat(2_000), {}]],
+    'an abortable write': [...small(3), ['last', { signal: new AbortController().signal }]],
+    'a different timeout': [...small(3), ['last', { deadlineMs: 5_000 }]],
+    'a full batch': small(258),
+  } as const
+  for (const [name, puts] of Object.entries(bursts)) {
+    const { kv } = await setUp({ 'kv.writes': new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: '' }) })
+    await Promise.all([...puts.map(([value, o]) => kv.put('k', value, o)), kv.touch('k', { ttlMs: 60_000 })])
+    t.ok((await kv.getText('k')) === puts.at(-1)![0], name)
+  }
+})
+
 t.test('a write that is sent again singly is never reported as not applied', async (t) => {
   const { putAll } = await setUp({
     'kv.writes': new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: '' }),
@@ -188,6 +203,6 @@ t.test('reads and locks do not split a batch of keys, and are sent after it', as
     batcher.call('kv.increment', { key: 'k', by: 1 }, head),
     batcher.call('kv.read', { key: 'k' }, head),
   ]
-  await Promise.all([...round(), ...round(), batcher.call('kv.put', { key: 'k', value: new Uint8Array(2_000) }, head)])
+  await Promise.all([...round(), ...round(), batcher.call('kv.put', { key: 'large', value: new Uint8Array(2_000) }, head)])
   t.same(sent, ['kv.writes', 'claims.writes', 'kv.read', 'kv.read', 'kv.put'])
 })
