@@ -38,6 +38,9 @@ export function headOf(
     const message = `deadlineMs: expected milliseconds above 0, at most ${deadlineMsMax}, got ${deadlineMs}`
     throw invalidOption('deadlineMs', message, deadlineMs)
   }
+  // A list or a buffer has a length too, and would make the leader reject the whole batch that carries this call.
+  if (typeof requestId !== 'string')
+    throw invalidOption('requestId', `requestId: expected a string, got ${typeof requestId}`, undefined)
   if (!(requestId.length > 0 && requestId.length <= requestIdCharsMax)) {
     const message = `requestId: expected 1 to ${requestIdCharsMax} characters, got ${requestId.length}`
     throw invalidOption('requestId', message, requestId)

@@ -175,6 +175,15 @@ t.test('a malformed write fails alone, and a batch carries no other method', asy
     t.throws(() => readParams('kv.writes', { writes: [write] }), invalid)
 })
 
+t.test('a write whose request id is no string fails alone', async (t) => {
+  const { kv } = await setUp()
+  for (const requestId of [['a', 'b'], Buffer.from('id')] as never[])
+    t.match(await Promise.allSettled([kv.increment('a'), kv.increment('b', 1, { requestId })]), [
+      { status: 'fulfilled' },
+      { reason: { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'requestId' } } },
+    ])
+})
+
 t.test('while a put awaits its response, the puts of separate callbacks share a call', async (t) => {
   const [sent, responded] = [[] as string[], Promise.withResolvers<void>()]
   const call = async (method: string, { writes: puts }: { writes?: unknown[] }) => {
