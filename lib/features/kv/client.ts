@@ -140,7 +140,7 @@ export function kvOver(
       const head = headOf('kv.touch', o, ['ttlMs'], nextWriteId)
       if (o?.ttlMs === undefined)
         throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
-      return await write('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head)
+      return await write('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head, 'touch')
     },
     async delete(key, o, ...extra) {
       rejectBareNumber('kv.delete', o, 'ifVersion', extra)

@@ -3,7 +3,7 @@
  * after a change of leader, so a later write to its key waits for it. Writes to other keys do not.
  *
  * The writes that have queued for a key are sent together, so a busy key costs no round trip for each write. Only retries can
- * reorder such a group. The newest write is held back, so that it takes effect last even then.
+ * reorder such a group. The newest write of its kind is held back, so that it takes effect last even then.
  */
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
@@ -11,7 +11,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 
 /** Writes of one kind take the same path, and may be in flight together. Increments commute, so they never wait for each other. */
-export type WriteKind = 'plain' | 'ephemeral' | 'increment'
+export type WriteKind = 'plain' | 'ephemeral' | 'increment' | 'touch'
 
 /** The unfinished writes of one key. */
 interface Lane {
@@ -114,11 +114,15 @@ export class KeyOrder {
     const opened = new Set<Lane>()
     for (const write of waiting) {
       const joinsGroup = (lane: Lane): boolean =>
-        opened.has(lane) && lane.kind === write.kind && (write.kind === 'increment' || (lane.waiting?.size ?? 0) > 1)
+        opened.has(lane) && lane.kind === write.kind && (write.kind === 'increment' || secondOf(lane)?.kind === write.kind)
       const isNext = (lane: Lane): boolean => lane.waiting?.values().next().value === write
       if (!write.lanes.every((lane) => isNext(lane) && (lane.inFlight === 0 || joinsGroup(lane)))) return
       for (const lane of write.lanes) opened.add(lane)
       write.start()
     }
   }
+}
+
+function secondOf({ waiting }: Lane): Waiting | undefined {
+  return waiting?.values().drop(1).next().value
 }

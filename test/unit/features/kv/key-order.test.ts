@@ -45,6 +45,15 @@ t.test('increments wait for other writes, but not for each other', async (t) => 
   t.same(await finish('put'), ['i3', 'i4'])
 })
 
+t.test('the last put before a touch or an increment is held back too, because it decides the value', async (t) => {
+  for (const kind of ['touch', 'increment'] as const) {
+    const { write, finish } = harness()
+    for (const name of ['1', '2', '3']) void write(name, 'a')
+    void write('last', 'a', kind)
+    t.same([await finish('1'), await finish('2'), await finish('3')], [['2'], ['3'], ['last']])
+  }
+})
+
 t.test('a waiting write that times out or is aborted is never sent, and frees its other keys', async (t) => {
   const { clock, write, finish } = harness()
   const aborting = new AbortController()
