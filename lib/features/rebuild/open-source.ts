@@ -50,7 +50,7 @@ export function warningsOf(run: OpenedBackup): readonly string[] {
   return [
     ...skippedBackupWarnings(run),
     ...newerDataWarnings(run.manifest, run.newer ?? []),
-    ...missing.map(({ name, why }) => `the backup lacks ${name}, so its tasks will wait: ${why}`),
+    ...missing.map(({ name, why }) => `the backup lacks ${name}, so any task that needs it will wait: ${why}`),
     ...leftOut.map(({ service, mount }) => `the backup does not hold ${mount} of ${service}`),
     ...skipped.map((name) => `${name} has the backup mode skip, so it starts empty`),
     ...new Set(volumes.flatMap(({ omissions }) => omissions)),

@@ -76,8 +76,10 @@ export async function findComposeFiles(deps: FeatureDeps, of: StackRef): Promise
   const project = projectsIn(view).find(({ stack }) => stackKey(stack) === stackKey(of))
   if (project === undefined) return []
   const node = view.nodeByName(project.stack.node)
-  // The files of a removed node are lost already, and a stack of processes may be on a node without an engine.
-  if (node === undefined || (node.state === 'ready' && absenceOf(node) !== undefined)) return []
+  if (node === undefined)
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${project.stack.node} is gone`, { kind: 'node', ref: project.stack.node })
+  // A stack of processes may be on a node without an engine.
+  if (node.state === 'ready' && absenceOf(node) !== undefined) return []
   const absence = absenceOf(node)
   if (absence !== undefined) throw transferError(absence)
   return await presentFiles(deps, node.id, project.composePaths)

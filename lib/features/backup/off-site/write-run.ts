@@ -279,7 +279,9 @@ async function saveComposeFiles(deps: BackupRunDeps, writer: ObjectWriter, proje
     const paths = await readWithRetries(deps, writer, () => deps.caller.call('backups.composeFiles', of, head())).catch(
       (error: unknown) => {
         throwIfAborted(deps.signal)
-        lacks(messageOf(error))
+        // The files of a removed node are lost already, so no later backup could be complete.
+        if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) warnings.push(`the backup lacks ${name}: ${error.message}`)
+        else lacks(messageOf(error))
         return []
       },
     )

@@ -241,7 +241,7 @@ t.test('a backup that cannot read the Compose files is incomplete', async (t) =>
   await first.stop()
   await t.rejects(client.backups.run(target), rejected(/incomplete: it lacks the Compose files of shop/))
   await lose()
-  await t.resolves(client.backups.run(target), 'the files of a removed node are not waited for')
+  t.match((await client.backups.run(target)).warnings, ['the backup lacks the Compose files of shop: h1 is gone'])
 })
 
 t.test('a rebuild keeps the data of a survivor, and restores only what that has lost', async (t) => {
