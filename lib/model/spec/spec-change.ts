@@ -36,7 +36,7 @@ export function comparisonOf(row: FieldMetadata, changes: readonly TaskChange[])
   const compare: Comparison = (a = {}, b = {}) => {
     if (Array.isArray(a) && Array.isArray(b)) return a.length === b.length && a.every((item, index) => compare(item, b[index]))
     if (!isObject(a) || !isObject(b)) return isDeepStrictEqual(a, b)
-    return parts.every(({ name, isSame }) => isSame(a[name], b[name]))
+    return parts.every(({ name, isSame }) => a[name] === b[name] || isSame(a[name], b[name]))
   }
   return compare
 }

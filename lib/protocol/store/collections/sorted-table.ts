@@ -62,7 +62,7 @@ export class SortedTable<T> {
 
   /** The entries as rows of the store. */
   rows<Kind>(kind: Kind): Generator<{ readonly kind: Kind; readonly key: string; readonly record: T }> {
-    return entriesFrom(this.#read(), '', (chunk, position) => ({
+    return entriesOf(this.#read(), (chunk, position) => ({
       kind,
       key: chunk.keys[position] as string,
       record: itemAt(chunk, position),
@@ -70,11 +70,11 @@ export class SortedTable<T> {
   }
 
   keys(): Generator<string> {
-    return entriesFrom(this.#read(), '', ({ keys }, position) => keys[position] as string)
+    return entriesOf(this.#read(), ({ keys }, position) => keys[position] as string)
   }
 
   values(): Generator<T> {
-    return entriesFrom(this.#read(), '', itemAt<T>)
+    return entriesOf(this.#read(), itemAt<T>)
   }
 
   /** Items whose key starts with `prefix`, in order. @param after only those past this key */
@@ -117,29 +117,23 @@ function itemAt<T>({ items }: Chunk<T>, position: number): T {
   return items[position] as T
 }
 
-function* entriesFrom<T, Entry>(
+function* entriesOf<T, Entry>(
   chunks: readonly Chunk<T>[],
-  start: string,
   entryAt: (chunk: Chunk<T>, position: number) => Entry,
 ): Generator<Entry> {
-  const first = chunkOf(chunks, start)
-  for (let at = first; at < chunks.length; at++) {
-    const chunk = chunks[at] as Chunk<T>
-    for (let position = at === first ? firstFrom(chunk.keys, start) : 0; position < chunk.keys.length; position++) {
-      yield entryAt(chunk, position)
-    }
-  }
+  for (const chunk of chunks) for (let position = 0; position < chunk.keys.length; position++) yield entryAt(chunk, position)
 }
 
 function* withPrefix<T>(chunks: readonly Chunk<T>[], prefix: string, after: string): Generator<T> {
   const start = after > prefix ? after : prefix
-  for (const [key, item] of entriesFrom(
-    chunks,
-    start,
-    ({ keys, items }, position) => [keys[position] as string, items[position] as T] as const,
-  )) {
-    if (!key.startsWith(prefix)) return
-    if (after === '' || key !== after) yield item
+  const first = chunkOf(chunks, start)
+  for (let at = first; at < chunks.length; at++) {
+    const chunk = chunks[at] as Chunk<T>
+    for (let position = at === first ? firstFrom(chunk.keys, start) : 0; position < chunk.keys.length; position++) {
+      const key = chunk.keys[position] as string
+      if (!key.startsWith(prefix)) return
+      if (after === '' || key !== after) yield itemAt(chunk, position)
+    }
   }
 }
 
