@@ -69,11 +69,7 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
   const removed = retained.flatMap((each) => each.removed ?? [])
   const last = new Map(presentSpecsOf(view, of))
   const prepared = pendingImagesOf(view, of).map((each) => ({ ...each, isPrepared: true }) as const)
-  for (const release of releases.toReversed())
-    for (const { name, digest } of release.services) {
-      const spec = last.get(name) ?? view.releasedSpec(release, digest)
-      if (spec !== undefined) last.set(name, spec)
-    }
+  for (const release of releases.toReversed()) for (const spec of specsOf(view, release)) last.getOrInsert(spec.name, spec)
   const used = [...last].flatMap(([service, spec]) => {
     const pin = pinOf(spec)
     return pin === undefined ? [] : { service, pin }

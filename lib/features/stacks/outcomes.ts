@@ -9,6 +9,7 @@ import { type ControllerLoop, controllerLoop } from '../../control/manager/contr
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { supports } from '../../model/capabilities.js'
 import { truncateEventText } from '../../model/event.js'
+import type { Service } from '../../model/spec/service.js'
 import {
   awaitedServicesOf,
   isClaimed,
@@ -83,10 +84,9 @@ export function confirmsOutcome(view: StoreView, release: Release, outcome: Rele
   return view.releasesOf(release).at(-1)?.id === release.id && setbackOf(view, release, nowMs).outcome === outcome
 }
 
-/** What a partial deploy records about the services that it leaves out. */
-export function soundnessOf(view: StoreView, rest: ReturnType<typeof servicesOfStack>, isWhole: boolean, nowMs: number) {
-  const isSound = isWhole && (recordsMarks(view) || unmarked.haveSucceeded(view, rest, nowMs))
-  return { isSound, ...(isWhole && !isSound && { awaitsOthers: true }) }
+/** What a partial deploy records about the services that it leaves out. Marks say by themselves whether those have worked. */
+export function soundnessOf(view: StoreView, rest: readonly Service[], isWhole: boolean, nowMs: number) {
+  return isWhole && !recordsMarks(view) ? unmarked.soundnessOf(view, rest, nowMs) : { isSound: isWhole }
 }
 
 function recordsMarks({ cluster }: StoreView): boolean {

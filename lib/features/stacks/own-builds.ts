@@ -103,7 +103,7 @@ function buildsOf(view: StoreView, of: StackIdentity, nowMs: number) {
 
 /** Oldest first. */
 function usesOf(view: StoreView, of: StackIdentity, nowMs: number): readonly Use[] {
-  const [present, uses] = [presentSpecsOf(view, of), [] as Use[]]
+  const uses: Use[] = []
   // While a release is being written, it lists the specs from before.
   for (const release of markedReleases(view, of).filter(({ stage }) => stage !== 'writing')) {
     const { outcome } = evaluateRelease(view, release, nowMs)
@@ -116,11 +116,11 @@ function usesOf(view: StoreView, of: StackIdentity, nowMs: number): readonly Use
       if (pin !== undefined) uses.push({ release: release.number, service: entry.name, pin, verdict })
     }
   }
-  // Below feature level 11, a service's rollback leaves no mark. The service then runs an earlier image than its latest.
-  for (const [service, { task }] of present) {
+  if (view.releasesOf(of).at(-1)?.outcome === 'under-way') return uses
+  // An update to an earlier image leaves no mark, and neither does a service's rollback below feature level 11.
+  for (const [service, { task }] of presentSpecsOf(view, of)) {
     const images = uses.flatMap((use) => (use.service === service && use.verdict === 'good' ? imageText(use.pin) : []))
-    const isSettled = view.releasesOf(of).at(-1)?.outcome !== 'under-way'
-    if (!isSettled || images.at(-1) === imageText(task) || !images.includes(imageText(task))) continue
+    if (images.at(-1) === imageText(task) || !images.includes(imageText(task))) continue
     for (const [at, use] of uses.entries())
       if (use.service === service && imageText(use.pin) === images.at(-1)) uses[at] = { ...use, verdict: 'undone' }
   }

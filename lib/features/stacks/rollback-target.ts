@@ -9,14 +9,13 @@ import { withPresentSecrets } from '../../control/orchestrator/index.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { isRestorable, isWritten, lastRestorable, marksOf, type Release } from '../../model/stacks/release.js'
 import { nextStep } from '../../model/stacks/release-run.js'
-import { stackLabel } from '../../model/stacks/stack-label.js'
 import { runsToCompletion } from '../../model/tasks/short-runs.js'
 import { keepingStackGuards } from '../../model/traffic/stack-guards.js'
 import type { RollbackTarget } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack, unwritten } from '../../protocol/store/resources/release/capture.js'
 import { isFinishedWork, markedReleases } from '../../protocol/store/resources/release/marks.js'
-import { specsOf } from '../../protocol/store/resources/release/queries.js'
+import { releasesOfStack, specsOf, stackOf } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import { actsAsServer } from '../../protocol/store/resources/service/finished-work.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -60,11 +59,10 @@ export function rollbackTargetOf(
 
 /** The operations that follow a rollback's write of a service, and count its finished work as complete. */
 export function finishedWorkOps(view: StoreView, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
-  const stack = spec.labels?.[stackLabel]
-  const { run, rollbackTo } = (stack !== undefined && view.releasesOf({ stack, namespace }).at(-1)) || {}
-  const step = rollbackTo === undefined ? undefined : nextStep(run)
-  if (stack === undefined || (step?.type !== 'write' && step?.type !== 'retry') || step.name !== spec.name) return []
-  const target = markedReleases(view, { stack, namespace }).find(({ number }) => number === rollbackTo)
+  const { run, rollbackTo } = releasesOfStack(view, { spec, namespace }).at(-1) ?? {}
+  const [of, step] = [stackOf({ spec, namespace }), rollbackTo === undefined ? undefined : nextStep(run)]
+  if (of === undefined || (step?.type !== 'write' && step?.type !== 'retry') || step.name !== spec.name) return []
+  const target = markedReleases(view, of).find(({ number }) => number === rollbackTo)
   if (target === undefined || !skipsWork(view, target, spec)) return []
   return [runsToCompletion(spec) ? { op: 'service.reverted', id, isSkipped: true } : { op: 'release.restored', id }]
 }

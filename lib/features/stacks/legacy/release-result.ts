@@ -62,7 +62,12 @@ export function confirmsOutcome(view: StoreView, release: Release, outcome: Rele
   return evaluate(view, { ...release, stage: 'written', outcome: 'under-way' }, nowMs, 'closing').outcome === outcome
 }
 
-export function haveSucceeded(view: StoreView, services: readonly VersionRef[], nowMs: number): boolean {
+/** A rollback may return to a partial release only if the services that it leaves out succeed before the next release. */
+export function soundnessOf(view: StoreView, rest: readonly VersionRef[], nowMs: number) {
+  return haveSucceeded(view, rest, nowMs) ? { isSound: true } : { isSound: false, awaitsOthers: true }
+}
+
+function haveSucceeded(view: StoreView, services: readonly VersionRef[], nowMs: number): boolean {
   return services.every((each) => stateOf(view, each, nowMs, 'closing') === 'succeeded')
 }
 

@@ -7,6 +7,7 @@ import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import type { StoreView } from '../../view.js'
+import { specsOf } from './queries.js'
 import type { StackIdentity } from './rows.js'
 
 /** The value of `Service.stopped.by` for a service that a restore has stopped. */
@@ -26,9 +27,7 @@ export function stacksWithoutData(view: StoreView, binding: string): readonly St
   const others = [...view.volumes()].filter((each) => holdsData(each) && namespaceOf(ownerOfData(each.name)) === namespace)
   return [...new Set(Array.from(view.releasesIn(namespace), ({ stack }) => stack))].flatMap((stack) => {
     const of = { stack, namespace }
-    const specs = view
-      .releasesOf(of)
-      .flatMap(({ services }) => services.flatMap(({ digest }) => view.releasedSpec(of, digest) ?? []))
+    const specs = view.releasesOf(of).flatMap((release) => specsOf(view, release))
     const uses = (name: string) => specs.some((spec) => mounts(spec, name))
     return uses(binding) && !others.some(({ name }) => uses(name)) ? of : []
   })

@@ -19,10 +19,8 @@ import {
   type ServiceMarks,
 } from '../../../../model/stacks/release.js'
 import { nextStep, writtenBy } from '../../../../model/stacks/release-run.js'
-import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { isProven, restoresGood } from '../../../../model/tasks/rollout.js'
 import { isPeriodic, runsToCompletion } from '../../../../model/tasks/short-runs.js'
-import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
 import type { StoreView } from '../../view.js'
 import { actsAsServer, asFinished, hasFinished, recordCompletion } from '../service/finished-work.js'
@@ -32,6 +30,7 @@ import { servicesOfStack } from './capture.js'
 import { endHandover } from './fence-ops.js'
 import { withInferredMarks } from './legacy/unmarked-releases.js'
 import { confirmRestoredWork, hasLostData, holdRestoredWork, stacksWithoutData } from './lost-data.js'
+import { stackOf } from './queries.js'
 import { prefixOf, releaseKey, type StackIdentity } from './rows.js'
 
 /** `false` removes a mark. */
@@ -64,14 +63,9 @@ export function recordMarks(draft: StoreDraft, ops: readonly { readonly op: stri
         services.add(service)
         confirmRestoredWork(draft, started)
       }
-    } else if (
-      kind === 'volume' &&
-      hasLostData(
-        was,
-        tables.volume(key),
-        ops.some(({ op, name }) => op === 'volume.forget' && name === key),
-      )
-    ) {
+    } else if (kind === 'volume') {
+      const isRemoved = ops.some(({ op, name }) => op === 'volume.forget' && name === key)
+      if (!hasLostData(was, tables.volume(key), isRemoved)) continue
       holdRestoredWork(draft, key)
       for (const of of stacksWithoutData(tables, key)) mark(draft, of, () => true, { finished: false })
     } else if (kind === 'release') {
@@ -85,9 +79,8 @@ export function recordMarks(draft: StoreDraft, ops: readonly { readonly op: stri
   for (const of of stacks.values()) addMissingMarks(draft, of)
   for (const { key, record: was } of draft.previous.filter((row) => row.kind === 'service')) {
     const now = tables.service(key)
-    const stack = now?.spec.labels?.[stackLabel]
-    if (now === undefined || stack === undefined || isOneOff(now.spec)) continue
-    const of = { stack, ...inNamespace(now.namespace) }
+    const of = now && stackOf(now)
+    if (now === undefined || of === undefined || isOneOff(now.spec)) continue
     markChange(draft, of, was, now)
     stacks.set(prefixOf(of), of)
   }
@@ -164,9 +157,8 @@ function markChange(draft: StoreDraft, of: StackIdentity, was: Service | undefin
 /** A pre-deploy command that has started may finish after its service was updated. */
 function markPreDeploy(draft: StoreDraft, job: string): void {
   const service = draft.tables.service(draft.tables.service(job)?.spec.labels?.[preDeployLabels.service] ?? '')
-  const stack = service?.spec.labels?.[stackLabel]
-  if (service === undefined || stack === undefined || runsToCompletion(service.spec)) return
-  const of = { stack, ...inNamespace(service.namespace) }
+  const of = service && stackOf(service)
+  if (service === undefined || of === undefined || runsToCompletion(service.spec)) return
   mark(draft, of, (spec, entry) => preDeployJobIdOf({ ...entry, spec }) === job, { finished: true }, service.spec.name)
 }
 
@@ -261,13 +253,18 @@ function mark(
   for (const release of draft.tables.releasesOf(of)) {
     let { marks = [] } = release
     for (const entry of release.services) {
-      const was = (name ?? entry.name) === entry.name ? marks.find(({ digest }) => digest === entry.digest) : undefined
-      const now = was && changedMarks(was, change)
-      const spec = isDeepStrictEqual(was, now) ? undefined : draft.tables.releasedSpec(of, entry.digest)
-      if (was && now && spec && matches(spec, entry, release)) marks = marks.with(marks.indexOf(was), now)
+      if (name !== undefined && name !== entry.name) continue
+      const was = marks.find(({ digest }) => digest === entry.digest)
+      if (was === undefined || !alters(change, was)) continue
+      const spec = draft.tables.releasedSpec(of, entry.digest)
+      if (spec && matches(spec, entry, release)) marks = marks.with(marks.indexOf(was), changedMarks(was, change))
     }
     if (release.marks && marks !== release.marks) write(draft, { ...release, marks })
   }
+}
+
+function alters(change: MarkChange, was: ServiceMarks): boolean {
+  return Object.entries(change).some(([name, isSet]) => isSet !== name in was)
 }
 
 function changedMarks(was: ServiceMarks, change: MarkChange): ServiceMarks {

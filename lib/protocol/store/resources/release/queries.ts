@@ -4,11 +4,13 @@
  */
 
 import { encode } from '../../../../base/wire/codec.js'
-import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Service, ServiceSpec } from '../../../../model/spec/service.js'
 import { type Release, specsStoredBy } from '../../../../model/stacks/release.js'
 import { type FoundService, nextStep } from '../../../../model/stacks/release-run.js'
 import { withPin } from '../../../../model/stacks/retained-service.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Route } from '../../../../model/traffic/http-route.js'
 import type { StoreView } from '../../view.js'
 import type { StackIdentity } from './rows.js'
@@ -30,6 +32,22 @@ export function* releasedSpecs(
     if (removed !== undefined) yield { namespace, spec: removed }
     if (prepared !== undefined) yield { namespace, spec: withPin({ name, task: {} }, prepared) }
   }
+}
+
+export function stackOf({ spec, namespace }: Pick<Service, 'spec' | 'namespace'>): StackIdentity | undefined {
+  const stack = spec.labels?.[stackLabel]
+  return stack === undefined ? undefined : { stack, ...inNamespace(namespace) }
+}
+
+/** Oldest first. Empty for a service outside a stack. */
+export function releasesOfStack(view: StoreView, service: Pick<Service, 'spec' | 'namespace'>): readonly Release[] {
+  const of = stackOf(service)
+  return of === undefined ? [] : view.releasesOf(of)
+}
+
+export function specIn(view: StoreView, release: Release, name: string): ServiceSpec | undefined {
+  const entry = release.services.find((each) => each.name === name)
+  return entry && view.releasedSpec(release, entry.digest)
 }
 
 export function specsOf(view: StoreView, release: Release): readonly ServiceSpec[] {

@@ -10,12 +10,12 @@ import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off
 import type { Service } from '../../../../model/spec/service.js'
 import type { Release } from '../../../../model/stacks/release.js'
 import { isMigrationStep, writtenBy } from '../../../../model/stacks/release-run.js'
-import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal, type Task } from '../../../../model/tasks/task.js'
-import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { StoreView } from '../../view.js'
+import { releasesOfStack } from '../release/queries.js'
 
 export function isMigration(view: StoreView, service: Service): boolean {
   const spec = view.spec(service.id, service.specVersion)
@@ -88,19 +88,13 @@ export function releaseWriting(view: StoreView, service: Service): Release | und
   )
 }
 
-function releasesOfStack(view: StoreView, { spec, namespace }: Service): readonly Release[] {
-  const stack = spec.labels?.[stackLabel]
-  return stack === undefined ? [] : view.releasesOf({ stack, ...inNamespace(namespace) })
-}
-
 /**
  * True if a deploy has a step that waits for this migration. The services that depend on a stack's first migration may not have
  * been created yet.
  */
-function isAwaitedByRelease(view: StoreView, { id, spec: { name, labels }, namespace, specVersion }: Service): boolean {
-  const stack = labels?.[stackLabel]
-  if (stack === undefined) return false
-  const releases = view.releasesOf({ stack, ...inNamespace(namespace) })
+function isAwaitedByRelease(view: StoreView, service: Service): boolean {
+  const { id, spec, specVersion } = service
+  const releases = releasesOfStack(view, service)
   // After a later success, the job is a migration only if a service still awaits it.
   const since = releases.findLastIndex(
     ({ outcome, services }) =>
@@ -108,5 +102,5 @@ function isAwaitedByRelease(view: StoreView, { id, spec: { name, labels }, names
   )
   return releases
     .slice(since + 1)
-    .some(({ run }) => run?.steps.some((step) => isMigrationStep(step) && step.names.includes(name)))
+    .some(({ run }) => run?.steps.some((step) => isMigrationStep(step) && step.names.includes(spec.name)))
 }

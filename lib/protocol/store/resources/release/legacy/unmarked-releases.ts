@@ -10,6 +10,7 @@ import { runsOnce, runsToCompletion } from '../../../../../model/tasks/short-run
 import type { StoreView } from '../../../view.js'
 import { hasFinished } from '../../service/finished-work.js'
 import { hasCompletedTask } from '../../service/version-verdict.js'
+import { specsOf } from '../queries.js'
 
 export function withInferredMarks(view: StoreView, release: Release): Release {
   if (release.marks !== undefined || (release.stage === 'writing' && release.run === undefined)) return release
@@ -20,7 +21,7 @@ export function withInferredMarks(view: StoreView, release: Release): Release {
       release.number < number &&
       all.some((each) => each.number === rollbackTo && isRestorable(each)),
   )
-  const specs = release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
+  const specs = specsOf(view, release)
   const marks = release.services.map((entry): ServiceMarks => {
     const { digest, id, name, specVersion } = entry
     const [spec, service] = [specs.find((each) => each.name === name), view.service(id)]
