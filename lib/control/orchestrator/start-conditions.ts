@@ -9,8 +9,7 @@ import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/healt
 import { isScheduled } from '../../model/spec/migration.js'
 import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
-import { haveSameTemplate } from '../../model/spec/spec-settings.js'
-import { marksOf, type Release } from '../../model/stacks/release.js'
+import type { Release } from '../../model/stacks/release.js'
 import { nextStep, writtenBy } from '../../model/stacks/release-run.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { cancellationOf } from '../../model/tasks/job-run.js'
@@ -24,6 +23,7 @@ import { desiredOf, isIdle } from './global.js'
 import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { outcomeOf, runOf, type ServiceRun } from './jobs/run.js'
+import { lacksPreDeploy } from './jobs/untried-schedule.js'
 import { isSameProgram } from './program.js'
 import { hasRunPeriodically } from './rollout/completed-runs.js'
 import { policyOf } from './rollout/policy.js'
@@ -224,23 +224,6 @@ function dependencyGate(
 function awaitsItsUpdate(view: StoreView, service: Service): boolean {
   const run = releaseWriting(view, service)?.run
   return run !== undefined && nextStep(run) !== undefined && !writtenBy(run, 'write').has(service.spec.name)
-}
-
-/**
- * Without replicas, a version meets every condition, but has not run its pre-deploy command. It never will if its service has
- * returned to an earlier version.
- */
-function lacksPreDeploy(view: StoreView, job: Service, other: Service): boolean {
-  if (other.spec.mode?.replicas === 0 && preDeployGate(view, other).state !== 'open') return true
-  const own = releaseBehind(view, job)?.release
-  const entryIn = (release: Release) => release.services.find(({ name }) => name === other.spec.name)
-  const specIn = (release: Release) => view.releasedSpec(release, entryIn(release)?.digest ?? '')
-  const [entry, spec] = own ? [entryIn(own), specIn(own)] : []
-  if (own === undefined || entry === undefined || spec?.preDeploy === undefined || haveSameTemplate(spec, other.spec))
-    return false
-  const { idle, worked, finished } = marksOf(own, entry)
-  if (!idle || worked || finished) return false
-  return view.releasesOf(own).some((each) => each.number < own.number && haveSameTemplate(specIn(each) ?? spec, other.spec))
 }
 
 /** Whether the dependency `other` meets the condition. `isStuck` marks a wait that nothing in progress will end. */

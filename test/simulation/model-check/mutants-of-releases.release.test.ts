@@ -87,6 +87,12 @@ const mutants: Readonly<Record<string, Mutant>> = {
     // The job's new version waits at its gate for ever, so no version runs.
     property: 'ending',
   },
+  "a scheduled job does not follow its dependency's rollback": {
+    file: 'control/orchestrator/jobs/untried-schedule',
+    returns: ['followRollbackOps', '[]'],
+    history: 'pre-deploy,cron,deploy at zero,deploy,rollback,scale up,cron tick',
+    property: 'ending',
+  },
   'a deploy without a build follows the tag': {
     file: 'features/stacks/own-builds',
     returns: ['judgeBuilds', '{}'],

@@ -14,6 +14,7 @@ import { isAwaited, overdueStep } from './pre-deploy.js'
 import { outcomeOf, readRun, runOf } from './run.js'
 import { historyStep } from './run-history.js'
 import { type ScheduleTime, scheduleStep } from './schedule.js'
+import { followRollbackOps } from './untried-schedule.js'
 
 /** The output of a one-off job that its caller did not remove can be read for this long after its end. */
 export const oneOffRetentionMs = 10 * 60_000
@@ -23,6 +24,12 @@ export function* planJobRuns(view: StoreView, instant: ScheduleTime): Generator<
     const job = view.service(id)
     if (job === undefined || isPaused(view, job)) continue
     const { mode, labels = {} } = job.spec
+    const ops = mode?.schedule === undefined ? [] : followRollbackOps(view, job)
+    if (ops.length > 0) {
+      // The other steps would change the record that this update expects. They follow in the next pass.
+      yield { ops, wakeAtMs: undefined }
+      continue
+    }
     const parent = labels[preDeployLabels.service]
     // A one-off job is gone soon after its only run, so it needs a record only for a deadline.
     const hasHistory = !isOneOff(job.spec) || mode?.deadlineMs !== undefined

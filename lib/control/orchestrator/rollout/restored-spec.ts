@@ -135,7 +135,12 @@ function withWhatFits(
 }
 
 /** Checks what the store will check, because the leader would repeat a refused rollback forever. */
-function checked(view: StoreView, service: Service, { failure }: RollbackCause, inputSpec: ServiceSpec): RestoredSpec {
+export function checked(
+  view: StoreView,
+  service: Service,
+  { failure }: Partial<RollbackCause>,
+  inputSpec: ServiceSpec,
+): RestoredSpec {
   const { id, namespace } = service
   const spec = keepingCount(service, inputSpec)
   const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })

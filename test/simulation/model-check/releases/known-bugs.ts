@@ -36,7 +36,7 @@ export const knownBugs: Readonly<Record<string, string>> = {
   "a rollback skips a seed that has finished with today's password":
     'pre-deploy,seed job,deploy,delete data,rotate password,deploy,deploy without seed,rollback 2 back',
   'a restore remembers which build has failed': 'pre-deploy,built,deploy,deploy crash,rollback,restore,deploy without build',
-  'a scheduled job does not run a version whose pre-deploy command fails after a scale from zero':
+  'a scheduled job returns with a service whose pre-deploy command fails after a scale from zero':
     'pre-deploy,cron,deploy at zero,deploy,rollback,scale up,cron tick',
   'a rollback gives a removed service the rule that was added by hand': 'deploy,deploy,rule by hand,delete data,rollback,deploy',
   'a confirmation is stale after a rollback that changed no service':

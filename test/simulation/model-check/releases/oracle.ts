@@ -30,8 +30,6 @@ export interface Release extends Task {
   isUndone: boolean
 }
 
-/** In place of a version, for a scheduled job that does not run. */
-export const held = 'held'
 export const schemaOf = (version: string): number => Number.parseInt(version.slice(1), 10)
 export const crashes = (version: string): boolean => version.includes('-')
 const isSame = (a: Task | undefined, b: Task): boolean => a?.version === b.version && a.password === b.password
@@ -153,8 +151,8 @@ export class Oracle {
     if (task === undefined || this.replicas === 0 || (this.#migration === 'job' && !this.#complete.get('migrate'))) return
     const isNewest = newest !== undefined && isSame(task, newest)
     const works = this.#rollOut(task, isNewest && newest.isRollback ? newest : undefined)
-    // A release without replicas has given the scheduled job a version that must not run without its migration.
-    if (isNewest && newest.hasSucceeded && !works && !this.#finished.has(this.#keyOf('migrate', task))) this.report = held
+    // A release without replicas has given the scheduled job its version already. The job returns together with `web`.
+    if (isNewest && newest.hasSucceeded && !works) this.report = this.web?.version
     if (!works || !isNewest) return
     newest.hasSucceeded = true
     this.report = task.version

@@ -3,7 +3,7 @@ import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { backupKey, clusterKeys, restore } from '../../drill/simulated/founding.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import type { Call, Operator } from './operator.js'
-import { crashes, type Files, held, type Release, schemaOf } from './oracle.js'
+import { crashes, type Files, type Release, schemaOf } from './oracle.js'
 import { rule, stack, volume, web } from './shop.js'
 
 export interface Step {
@@ -231,9 +231,8 @@ export const steps: Readonly<Record<string, Step>> = {
     async take(o) {
       const { reports } = o.sim
       reports.length = 0
-      if (o.oracle.report === held) await o.sim.sleep(65_000)
-      else await o.sim.until('the scheduled job does not run', () => reports.length > 0, 5_000)
-      o.expect('code', 'the version of the scheduled job', reports[0] ?? held, o.oracle.report)
+      await o.sim.until('the scheduled job does not run', () => reports.length > 0, 5_000)
+      o.expect('code', 'the version of the scheduled job', reports[0], o.oracle.report)
     },
   },
   'delete data': {

@@ -151,6 +151,20 @@ t.test(
   },
 )
 
+const failures = { 'pre-deploy command fails': migrating(2, 'fail'), 'task crashes': { ...migrating(2), ...inline('fail') } }
+for (const [failure, broken] of Object.entries(failures))
+  t.test(`a scheduled job returns with a dependency whose ${failure} after a scale from zero`, async (t) => {
+    const { peer, deploy, ran } = await start(t)
+    const report = (version: number) =>
+      inline(`work report${version}`, { depends_on: ['web'], deploy: { ...job, 'x-skein-schedule': '*/20 * * * * *' } })
+    await deploy({ web: migrating(1), report: report(1) })
+    await deploy({ web: { ...broken, deploy: { replicas: 0 } }, report: report(2) })
+    await t.rejects(peer.services.scale('shop_web', 1, { wait: true }))
+    const since = ran.length
+    await eventually('the job runs again', async () => ran.slice(since).includes('report1'))
+    t.notOk(ran.includes('report2'))
+  })
+
 t.test('the fix for a crashing service has one version number', async (t) => {
   const { peer, deploy } = await start(t)
   await t.rejects(deploy({ web: inline('fail') }))
