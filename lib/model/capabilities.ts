@@ -111,6 +111,8 @@ export const capabilities = {
   databaseBackups: 11,
   /** Marks that record what the services of a release did. */
   releaseMarks: 11,
+  /** A rollout's events name the version number that a retry has given to its tasks. */
+  retryNumbers: 11,
   /** Records of the images that a deploy has built before its release. */
   unreleasedBuilds: 11,
   /** Fewer errors stored with a job, and refused commits of jobs, while the managers are short of memory. */

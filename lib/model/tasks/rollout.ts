@@ -88,6 +88,11 @@ export function requestedVersionOf(rollout: Pick<Rollout, 'specVersion' | 'resta
   return rollout?.restartOf ?? rollout?.specVersion ?? 1
 }
 
+/** The number under which the history lists the version that a rollback has left. After a retry, it exceeds `rollback.from`. */
+export function abandonedVersionOf({ specVersion }: Pick<Rollout, 'specVersion'>): number {
+  return specVersion - 1
+}
+
 export function isUnderWay(rollout: { readonly phase: string } | undefined): boolean {
   return rollout?.phase === 'updating' || rollout?.phase === 'rolling-back'
 }

@@ -29,7 +29,7 @@ export interface Service extends Meta {
   readonly rollout?: Rollout
   /** The rollout in Swarm's words: updating, paused, completed, rollback_started, rollback_paused or rollback_completed. */
   readonly update?: { readonly state: string; readonly message: string }
-  /** Increases when the task template, placement or restart policy changes, and with a restart. Scaling does not change it. */
+  /** Increases when the task template, placement or restart policy changes, with a restart, and when failed tasks are retried. */
   readonly specVersion: number
   /** The desired number of slots. `running` counts those with a running task. */
   readonly desired: number
@@ -91,7 +91,7 @@ export interface Scaling {
 
 /** The latest change of a service to another version. */
 export interface Rollout {
-  /** The version that the service moves to. */
+  /** The version with which the rollout began. A retry of failed tasks raises only the service's `specVersion`. */
   readonly specVersion: number
   /** `pending`: the service has no replicas, or is stopped. The rollout goes on when it gets a task. */
   readonly phase: RolloutPhase | 'pending'

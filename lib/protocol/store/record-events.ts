@@ -5,10 +5,12 @@
 
 import { supports } from '../../model/capabilities.js'
 import { type EventFacts, truncateEventText } from '../../model/event.js'
+import { levelOf } from '../../model/level.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { StoreCommand } from './command.js'
 import { displayTime } from './display-time.js'
 import type { StoreDraft } from './draft.js'
+import type { EmitEvent } from './resource.js'
 import { rowKinds } from './rows.js'
 
 export function recordEvents(draft: StoreDraft, command: Omit<StoreCommand, 'requestId'>): void {
@@ -24,9 +26,9 @@ export function recordEvents(draft: StoreDraft, command: Omit<StoreCommand, 'req
     if (events === undefined) continue
     const now = tables.read(was).record
     const where = inNamespace(((now ?? was.record) as InNamespace | undefined)?.namespace)
-    events(was.record, now, (kind, action, name, detail = '', more = {}) =>
-      add(draft, command, { kind, action, name, detail, ...more, ...where }),
-    )
+    const emit: EmitEvent = (kind, action, name, detail = '', more = {}) =>
+      add(draft, command, { kind, action, name, detail, ...more, ...where })
+    events(was.record, now, emit, levelOf(tables.cluster))
   }
 }
 

@@ -46,7 +46,7 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
   /**
    * Derives events from a change. All replicas must derive the same events, so other rules or messages need a new feature level.
    */
-  readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, emit: EmitEvent) => void>
+  readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, emit: EmitEvent, level: number) => void>
 }
 
 export function kindOfRow<Key extends string | number, Item, const IsWatched extends boolean = false>(

@@ -16,11 +16,11 @@ export function isHeldBack({ rollout }: Pick<Service, 'rollout'>): boolean {
 
 /** Undefined unless the service waits for the promotion of its own canary, or of a dependency's. */
 export function promotionError(service: Service): SkeinError | undefined {
-  const { name, rollout, gate, spec } = service
+  const { name, specVersion, gate, spec } = service
   // `gate` is set while a dependency keeps this service from starting. For a scheduled job, a dependency's canary is no error.
   const canaryOf = awaitsPromotion(service) ? name : spec.mode?.schedule ? undefined : gate?.canaryOf
   if (canaryOf === undefined) return undefined
-  const reason = canaryOf === name ? `version ${rollout?.specVersion} runs as a canary` : `waits for the canary of ${canaryOf}`
+  const reason = canaryOf === name ? `version ${specVersion} runs as a canary` : `waits for the canary of ${canaryOf}`
   const message = `${name}: ${reason}; run skein rollout promote ${canaryOf}, or skein rollout abort ${canaryOf}`
   return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', message, { task: undefined, reason, lines: [], canaryOf })
 }

@@ -174,6 +174,23 @@ t.test('the fix for a crashing service has one version number', async (t) => {
   t.strictSame([specVersion, rollout?.specVersion, running?.specVersion], [2, 2, 2])
 })
 
+t.test("after a retry, a rollout's events have the version number of its new tasks and its history", async (t) => {
+  const { peer, deploy } = await start(t)
+  await deploy({ web: web(1) })
+  const failing = { web: inline('fail', { deploy: { update_config: { failure_action: 'pause' } } }) }
+  await t.rejects(deploy(failing))
+  await t.rejects(deploy(failing))
+  await eventually('a task has the next number', async () =>
+    (await peer.tasks.list()).items.some((each) => each.specVersion === 3),
+  )
+  await peer.services.rollback('shop_web', { wait: true })
+  const failed = (await peer.services.versions('shop_web')).find(({ verdict }) => verdict === 'failed')
+  const events = (await Array.fromAsync(peer.events())).filter(({ kind }) => kind === 'rollout')
+  const numbers = events.map(({ action, detail }) => `${action} ${/^version (\d+)/.exec(detail)?.[1]}`)
+  t.equal(failed?.specVersion, 3)
+  t.strictSame(numbers.sort(), ['paused 2', 'paused 3', 'rolled-back 3', 'rolling-back 3', 'updating 2', 'updating 3'])
+})
+
 t.test('a history from the minimum level keeps its finished work and its rollbacks', async (t) => {
   const { ran, serving, drivers } = app()
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)

@@ -7,6 +7,7 @@ import type { Command } from 'commander'
 import { commandText } from '../../../../base/text/command-text.js'
 import { canaryDefaults } from '../../../../model/tasks/canary.js'
 import { trafficText } from '../../../../model/tasks/canary-traffic.js'
+import { abandonedVersionOf } from '../../../../model/tasks/rollout.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { Canary, Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
@@ -112,7 +113,7 @@ function rolloutLines(service: Service, nowMs: number): readonly string[] {
   const { phase, done, failed, total, startedAt, deadline, reason, failedTask, rollback, canary } = rollout
   return [
     `${name}: ${phase.replace('-', ' ')}`,
-    `version   ${specVersion}${rollback ? `, which restores ${rollback.to} in place of ${rollback.from}` : ''}`,
+    `version   ${specVersion}${rollback ? `, which restores ${rollback.to} in place of ${abandonedVersionOf(rollout)}` : ''}`,
     `slots     ${done}/${total} done, ${failed} failed`,
     ...(canary ? [`canary    ${canaryText(service, canary, nowMs)}`] : []),
     ...(canary?.counts ? [`requests  ${trafficText(canary.counts)}`] : []),

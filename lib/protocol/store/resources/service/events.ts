@@ -3,14 +3,15 @@
  * job runs. Every manager derives the same events when it applies a command. Pure.
  */
 
+import { supports } from '../../../../model/capabilities.js'
 import { declaredReplicas, type Service, type ServiceSpec } from '../../../../model/spec/service.js'
 import { tasksText } from '../../../../model/tasks/rebalance.js'
-import type { Rollout } from '../../../../model/tasks/rollout.js'
+import { abandonedVersionOf } from '../../../../model/tasks/rollout.js'
 import { shortageText } from '../../../../model/tasks/shortage.js'
 import { changedKeys } from '../../changed-keys.js'
 import type { EmitEvent } from '../../resource.js'
 
-export function emitServiceEvents(was: Service | undefined, now: Service | undefined, emit: EmitEvent): void {
+export function emitServiceEvents(was: Service | undefined, now: Service | undefined, emit: EmitEvent, level: number): void {
   if (was === undefined || now === undefined) {
     if (now !== undefined) emit('service', 'created', now.spec.name)
     // A `shortage` is the node capacity that pending tasks lack. Removing the service resolves it.
@@ -34,14 +35,30 @@ export function emitServiceEvents(was: Service | undefined, now: Service | undef
   if (!was.stopped !== !now.stopped) emit('service', now.stopped ? 'stopped' : 'started', name)
   emitJobRunEvents(was, now, emit)
   emitPlacementEvents(was, now, emit)
-  const { rollout } = now
-  if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
-    emit('rollout', rollout.phase, name, rolloutDetail(rollout))
-  if (rollout?.canary === undefined || rollout.canary.stage === was.rollout?.canary?.stage) return
-  const { stage, reason } = rollout.canary
-  if (stage === 'watching')
-    emit('rollout', 'canary', name, `version ${rollout.specVersion}: ${reason ?? 'the canaries are ready'}`)
-  if (stage === 'promoted') emit('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
+  emitRolloutEvents(was, now, emit, level)
+}
+
+function emitRolloutEvents(
+  was: Service,
+  { spec: { name }, specVersion, rollout }: Service,
+  emit: EmitEvent,
+  level: number,
+): void {
+  if (rollout === undefined) return
+  const { phase, reason, rollback, canary } = rollout
+  // A retry raises the version within a rollout. Tasks and the history have that later number.
+  const [current, abandoned] = supports(level, 'retryNumbers')
+    ? [specVersion, abandonedVersionOf(rollout)]
+    : [rollout.specVersion, rollback?.from]
+  if (phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion) {
+    const versions = rollback === undefined ? `version ${current}` : `version ${abandoned} back to ${rollback.to}`
+    const explanation = phase === 'paused' ? reason : rollback?.failure
+    emit('rollout', phase, name, explanation ? `${versions}: ${explanation}` : versions)
+  }
+  if (canary === undefined || canary.stage === was.rollout?.canary?.stage) return
+  if (canary.stage === 'watching')
+    emit('rollout', 'canary', name, `version ${current}: ${canary.reason ?? 'the canaries are ready'}`)
+  if (canary.stage === 'promoted') emit('rollout', 'promoted', name, `version ${current}: ${canary.reason}`)
 }
 
 function replicasOf({ autoscaled, spec }: Service): number | undefined {
@@ -71,12 +88,6 @@ function emitJobRunEvents(was: Service, { spec: { name }, runs = [], skipped }: 
   }
   for (const { state, scheduledForMs } of changed)
     if (state === 'running') emit('job', 'started', name, scheduledForMs === undefined ? '' : `for ${time(scheduledForMs)}`)
-}
-
-function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): string {
-  const versions = rollback === undefined ? `version ${specVersion}` : `version ${rollback.from} back to ${rollback.to}`
-  const explanation = phase === 'paused' ? reason : rollback?.failure
-  return explanation ? `${versions}: ${explanation}` : versions
 }
 
 function changedFields({ task: oldTask, ...was }: ServiceSpec, { task, ...now }: ServiceSpec): readonly string[] {
