@@ -18,7 +18,7 @@ import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
-import { declaredRoutesOf, specsOf, unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
+import { declaredRoutesOf, removedSpecsOf, specsOf, unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import { anonymousPathsOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -65,8 +65,7 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
 }
 
 function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemory {
-  const [services, retained, releases] = [servicesOfStack(view, of), view.retainedServicesOf(of), view.releasesOf(of)]
-  const removed = retained.flatMap((each) => each.removed ?? [])
+  const [services, removed, releases] = [servicesOfStack(view, of), removedSpecsOf(view, of), view.releasesOf(of)]
   const last = new Map(presentSpecsOf(view, of))
   const prepared = pendingImagesOf(view, of).map((each) => ({ ...each, isPrepared: true }) as const)
   for (const release of releases.toReversed()) for (const spec of specsOf(view, release)) last.getOrInsert(spec.name, spec)

@@ -13,6 +13,7 @@ import type { StackMemory } from '../../protocol/contract/data/stack-memory.js'
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import { markedReleases } from '../../protocol/store/resources/release/marks.js'
+import { removedSpecsOf } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { tagOf } from './images/known.js'
@@ -69,7 +70,7 @@ export function forgetUnreleasedBuilds(view: StoreView, of: StackIdentity): read
 
 /** Includes the services that `compose down` has removed. */
 export function presentSpecsOf(view: StoreView, of: StackIdentity): ReadonlyMap<string, ServiceSpec> {
-  const removed = view.retainedServicesOf(of).flatMap((each) => each.removed ?? [])
+  const removed = removedSpecsOf(view, of)
   return new Map([...removed, ...servicesOfStack(view, of).map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
 }
 

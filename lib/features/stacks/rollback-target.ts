@@ -15,7 +15,7 @@ import type { RollbackTarget } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack, unwritten } from '../../protocol/store/resources/release/capture.js'
 import { isFinishedWork, markedReleases } from '../../protocol/store/resources/release/marks.js'
-import { releasesOfStack, specsOf, stackOf } from '../../protocol/store/resources/release/queries.js'
+import { releasesOfStack, removedSpecsOf, specsOf, stackOf } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import { actsAsServer } from '../../protocol/store/resources/service/finished-work.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -33,8 +33,7 @@ export function rollbackTargetOf(
   const newest = releases.at(-1) ?? target
   const present = servicesOfStack(view, of).map(({ spec }) => spec)
   const stored = specsOf(view, target).map((spec) => withPresentSecrets(view, of.namespace, spec))
-  const removed = view.retainedServicesOf(of).flatMap((each) => each.removed ?? [])
-  const specs = revertAccessRules ? stored : keepingStackGuards([...present, ...removed], stored)
+  const specs = revertAccessRules ? stored : keepingStackGuards([...present, ...removedSpecsOf(view, of)], stored)
   const isChanged = ({ name, task }: ServiceSpec) =>
     !present.some((each) => each.name === name && isDeepStrictEqual(each.task, task))
   // The services whose replica count was set by the files of the target or of a later release.

@@ -31,23 +31,29 @@ export function keepingStackGuards(present: readonly ServiceSpec[], restored: re
 /**
  * Refuses a deploy that would drop a guard which came from no stack file. Deleting a guard from the files asks for its removal,
  * and so does giving it a new value there.
+ * @param removed The remembered specs of removed services. Their guards count if the deploy creates them again.
  * @param declared The routes of each recent deploy's files.
  * @param written The specs that the deploy writes. The stack's other services stay, unless they are `pruned`.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export function rejectLostGuards(
   present: readonly ServiceSpec[],
+  removed: readonly ServiceSpec[],
   declared: readonly (readonly Route[])[],
   written: readonly ServiceSpec[],
   pruned: readonly string[],
 ): void {
-  const staying = present.filter(({ name }) => !pruned.includes(name) && !written.some((each) => each.name === name))
+  const isWritten = ({ name }: ServiceSpec): boolean => written.some((each) => each.name === name)
+  const staying = present.filter((spec) => !pruned.includes(spec.name) && !isWritten(spec))
+  // If the history was deleted with the services, nothing tells which of their guards came from the files.
+  const returning = declared.length === 0 ? [] : removed.filter(isWritten)
   const finders = declared.map(routeFinder)
-  const lost = guardChanges(routesOf(present), routesOf([...staying, ...written])).flatMap(({ key, before, after, guards }) =>
-    guards.flatMap((guard) => {
-      const wasDeclared = (route: Route) => finders.some((find) => isDeepStrictEqual(find(key)?.[guard], route[guard]))
-      return wasDeclared(before) || (after[guard] !== undefined && !wasDeclared(after)) ? [] : `${guard} of route ${key}`
-    }),
+  const lost = guardChanges(routesOf([...present, ...returning]), routesOf([...staying, ...written])).flatMap(
+    ({ key, before, after, guards }) =>
+      guards.flatMap((guard) => {
+        const wasDeclared = (route: Route) => finders.some((find) => isDeepStrictEqual(find(key)?.[guard], route[guard]))
+        return wasDeclared(before) || (after[guard] !== undefined && !wasDeclared(after)) ? [] : `${guard} of route ${key}`
+      }),
   )
   if (lost.length === 0) return
   const message = `this deploy would undo access rules that were set outside the stack's files: ${lost.join(', ')}; add them to the files, or pass --revert-access-rules (the option revertAccessRules); nothing was changed`

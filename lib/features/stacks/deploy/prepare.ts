@@ -184,7 +184,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   if (!stale) rejectTakenAddresses(planner, stack.name, current)
   if (memory.declaredRoutes && !o.revertAccessRules && !o.isRollback) {
     const present = current.flatMap(({ spec }) => (spec.labels?.[stackLabel] === stack.name ? spec : []))
-    rejectLostGuards(present, memory.declaredRoutes, [...planner.specs.values()], planner.pruned)
+    rejectLostGuards(present, memory.removed, memory.declaredRoutes, [...planner.specs.values()], planner.pruned)
   }
   const ofRenames = admitRenamedMembers(planner.intent, current, routed)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)

@@ -31,7 +31,7 @@ import {
   rejectOvertaken,
   supersededDeployError,
 } from '../../../protocol/store/resources/release/fence-ops.js'
-import { declaredRoutesOf } from '../../../protocol/store/resources/release/queries.js'
+import { declaredRoutesOf, removedSpecsOf } from '../../../protocol/store/resources/release/queries.js'
 import { evaluateRelease } from '../outcomes.js'
 import { buildsToInherit, forgetUnreleasedBuilds } from '../own-builds.js'
 import { forgetDeployedImages } from '../prepared-images.js'
@@ -84,7 +84,13 @@ export function releaseRunHandlers({
         rejectImpossible(planner, stack, context)
         if (!params.revertAccessRules && !planner.intent.isRollback) {
           const present = servicesOfStack(view(), ref).map(({ spec }) => spec)
-          rejectLostGuards(present, declaredRoutesOf(view(), ref), [...planner.specs.values()], planner.pruned)
+          rejectLostGuards(
+            present,
+            removedSpecsOf(view(), ref),
+            declaredRoutesOf(view(), ref),
+            [...planner.specs.values()],
+            planner.pruned,
+          )
         }
         const { role: _role, ...submitter } = context.principal
         const steps = planner.steps()

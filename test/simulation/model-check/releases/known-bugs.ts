@@ -39,6 +39,8 @@ export const knownBugs: Readonly<Record<string, string>> = {
   'a scheduled job returns with a service whose pre-deploy command fails after a scale from zero':
     'pre-deploy,cron,deploy at zero,deploy,rollback,scale up,cron tick',
   'a rollback gives a removed service the rule that was added by hand': 'deploy,deploy,rule by hand,delete data,rollback,deploy',
+  'a deploy does not drop the rule that was added by hand to a removed service':
+    'deploy,deploy,rule by hand,delete data,deploy without rule,deploy bad migration,rollback',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

@@ -45,7 +45,7 @@ export class Operator {
 
   /** Edits the working copy. By default it gets a new version with a new migration, and the rules that were added by hand. */
   edit(change: Partial<Files> = {}): Files {
-    const rules = [...new Set([...(change.rules ?? this.files.rules), ...this.oracle.protectedPaths])].sort()
+    const rules = [...new Set([...(change.rules ?? this.files.rules), ...this.oracle.rules])].sort()
     this.files = { ...this.files, version: `v${this.serial()}`, replicas: 1, ...change, rules }
     return this.files
   }

@@ -39,7 +39,7 @@ export class Oracle {
   /** How often each one-off has started, as in `migrate 2`. */
   readonly runs = new Map<string, number>()
   readonly protectedPaths = new Set<string>()
-  /** The protected paths of services that were removed, until they are created again. */
+  /** The protected paths of services that were removed, until a release of them succeeds. */
   #removedPaths: readonly string[] = []
   /** The schemas whose migration fails until it is repaired. */
   readonly broken = new Set<number>()
@@ -69,6 +69,11 @@ export class Oracle {
     return this.releases.slice(0, -1).findLast(isGood)
   }
 
+  /** The paths whose access rule a deploy must not drop. */
+  get rules(): readonly string[] {
+    return [...new Set([...this.protectedPaths, ...this.#removedPaths])]
+  }
+
   /** The version that a deploy without a build gives `web`, if an earlier deploy has built the one in its files. */
   versionWithoutBuild(version: string): string | undefined {
     const good = this.releases.filter(isGood)
@@ -82,7 +87,7 @@ export class Oracle {
    */
   deploy(files: Files, number: number | undefined, from?: Release): boolean {
     // No stack file here drops a rule, so a missing one was added by hand.
-    if (from === undefined && [...this.protectedPaths].some((path) => !files.rules.includes(path))) return false
+    if (from === undefined && this.rules.some((path) => !files.rules.includes(path))) return false
     const task = { version: files.version, password: this.password }
     if (files.hasSeed) this.#job('seed', task, from)
     const isMigrated = this.#migration === 'pre-deploy' || this.#job('migrate', task, from)
@@ -93,8 +98,8 @@ export class Oracle {
     // An automatic rollback restores the whole spec.
     if (!hasSucceeded && this.web !== undefined) this.replicas = replicas
     // A rollback removes no access rule, not even of a service that it creates again.
-    if (hasSucceeded) for (const path of [...files.rules, ...(from ? this.#removedPaths : [])]) this.protectedPaths.add(path)
-    if (isMigrated) this.#removedPaths = []
+    if (hasSucceeded) for (const path of [...files.rules, ...this.#removedPaths]) this.protectedPaths.add(path)
+    if (hasSucceeded) this.#removedPaths = []
     if (hasSucceeded && this.untried === undefined) this.report = task.version
     if (number !== undefined)
       this.releases.push({ ...task, number, files, hasSucceeded, isUndone: false, isRollback: from !== undefined })
@@ -140,7 +145,7 @@ export class Oracle {
 
   /** Removes the services and their volumes, and keeps the history. */
   deleteData(): void {
-    this.#removedPaths = [...this.protectedPaths]
+    this.#removedPaths = this.rules
     for (const each of [this.#finished, this.#complete, this.protectedPaths]) each.clear()
     Object.assign(this, { schema: 0, replicas: 0, web: undefined, untried: undefined, report: undefined })
   }

@@ -44,7 +44,7 @@ export const steps: Readonly<Record<string, Step>> = {
   /** The files lack a rule that was added by hand. */
   'deploy without rule': {
     weight: 8,
-    isPossible: ({ files, oracle }) => oracle.protectedPaths.has('/metrics') && !files.rules.includes('/metrics'),
+    isPossible: ({ files, oracle }) => oracle.rules.includes('/metrics') && !files.rules.includes('/metrics'),
     take: (o) => o.deploy({ ...o.files, version: `v${o.serial()}` }),
   },
   'deploy moved path': {

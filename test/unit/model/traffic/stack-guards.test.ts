@@ -29,6 +29,7 @@ t.test('a deploy is refused only if it undoes a rule that its files have not tou
     const check = () =>
       rejectLostGuards(
         [spec('web', { ...root, ...present })],
+        [],
         [[{ ...root, ...declared }]],
         [spec('web', { ...root, ...written })],
         [],
@@ -38,8 +39,16 @@ t.test('a deploy is refused only if it undoes a rule that its files have not tou
   }
   const present = [spec('web', root), spec('panel', { ...admin, ...office })]
   t.throws(
-    () => rejectLostGuards(present, [[root, admin]], [], ['panel']),
+    () => rejectLostGuards(present, [], [[root, admin]], [], ['panel']),
     { message: /allow of route a\.test\/admin/ },
     'pruned',
   )
+})
+
+t.test("a removed service's rule counts if the deploy creates the service again", async (t) => {
+  const [removed, written] = [[spec('web', { ...root, ...office })], [spec('web', root)]]
+  t.throws(() => rejectLostGuards([], removed, [[root]], written, []), { message: /allow of route a\.test/ })
+  t.doesNotThrow(() => rejectLostGuards([], removed, [[{ ...root, ...office }]], written, []), 'deleted from the files')
+  t.doesNotThrow(() => rejectLostGuards([], removed, [], written, []), 'without a history')
+  t.doesNotThrow(() => rejectLostGuards([], removed, [[root]], [spec('site', root)], []), 'another service')
 })

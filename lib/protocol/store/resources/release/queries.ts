@@ -54,6 +54,11 @@ export function specsOf(view: StoreView, release: Release): readonly ServiceSpec
   return release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
 }
 
+/** The specs that the stack remembers of the services which were removed with it. */
+export function removedSpecsOf(view: StoreView, of: StackIdentity): readonly ServiceSpec[] {
+  return view.retainedServicesOf(of).flatMap((each) => each.removed ?? [])
+}
+
 /**
  * The routes that the stack's files have declared, one list for each release since the last whole deploy that succeeded. A
  * rollback counts with the routes of its target, because its own specs keep the access rules from elsewhere.
