@@ -83,9 +83,9 @@ const mutants: Readonly<Record<string, Mutant>> = {
   'a scheduled job does not wait for its dependencies': {
     file: 'model/stacks/migration-order',
     returns: ['#updatesBefore', '[]'],
-    history: 'pre-deploy,cron,deploy,deploy crash,cron tick',
-    // The job's new version waits at its gate for ever, so no version runs.
-    property: 'ending',
+    // The job would follow the failed update's rollback. Only after a service's rollback is that another version than its own.
+    history: 'pre-deploy,cron,deploy,deploy,service rollback,deploy crash,cron tick',
+    property: 'code',
   },
   "a scheduled job does not follow its dependency's rollback": {
     file: 'control/orchestrator/jobs/untried-schedule',
