@@ -41,6 +41,8 @@ export const knownBugs: Readonly<Record<string, string>> = {
   'a rollback gives a removed service the rule that was added by hand': 'deploy,deploy,rule by hand,delete data,rollback,deploy',
   'a deploy does not drop the rule that was added by hand to a removed service':
     'deploy,deploy,rule by hand,delete data,deploy without rule,deploy bad migration,rollback',
+  'a rollback onto deleted data runs a seed that its release has not pruned':
+    'pre-deploy,seed job,deploy,deploy without seed,deploy,rollback 2 back,deploy detached,deploy,delete data,rollback 1 back',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

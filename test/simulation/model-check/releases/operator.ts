@@ -13,6 +13,8 @@ export interface Call {
   readonly release: Promise<number | undefined>
   /** As `ReleaseSimulation.endOf`. */
   readonly end: Promise<string>
+  /** Whether a deploy removes the services that its files lack. */
+  readonly prunes: boolean
 }
 
 /** Longer than a monitor period, and than the pauses within a rollout. */
@@ -67,7 +69,8 @@ export class Operator {
     const { stacks } = sim.cluster
     const call = files ? stacks.deploy({ loaded: shopOf(files, this.variant) }, all) : stacks.rollback(stack, all)
     const numbered = call.then((result) => release.resolve(result.release))
-    return { release: release.promise, end: sim.endOf(label, numbered).finally(() => release.resolve(undefined)) }
+    const end = sim.endOf(label, numbered).finally(() => release.resolve(undefined))
+    return { release: release.promise, end, prunes: options.prune === true }
   }
 
   async deploy(files: Files, call = this.start(files, { prune: true })): Promise<void> {
@@ -81,7 +84,7 @@ export class Operator {
       before.version === oracle.web?.version
     // A service's rollback also reverts a replica count that the deploy has changed.
     const keepsScale = oracle.replicas === files.replicas
-    const succeeds = oracle.deploy(files, await call.release)
+    const succeeds = oracle.deploy(files, await call.release, call)
     await this.#expectEnd(call, succeeds)
     this.replaced = succeeds && wasPlain && keepsScale && oracle.web?.version !== before.version ? before : undefined
   }
@@ -98,7 +101,7 @@ export class Operator {
       if (release === undefined) return end
       return await this.sim.endOf('follow', this.sim.cluster.stacks.follow(stack, { release, onWarning: () => undefined }))
     }
-    return { release: call.release, end: follow() }
+    return { ...call, end: follow() }
   }
 
   async setPassword(password: number): Promise<void> {

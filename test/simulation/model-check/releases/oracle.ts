@@ -26,6 +26,8 @@ export interface Release extends Task {
   readonly number: number
   readonly files: Files
   readonly isRollback?: boolean
+  /** The seed that belongs to the release. A deploy that does not prune keeps one that its files lack. */
+  readonly seed: Task | undefined
   hasSucceeded: boolean
   isUndone: boolean
 }
@@ -54,6 +56,8 @@ export class Oracle {
   report: string | undefined
   /** An update has failed with no good version to return to. A scale does not resume it. */
   #isPaused = false
+  /** The task of the seed, while that service exists. */
+  #seed: Task | undefined
   readonly #migration: 'job' | 'pre-deploy'
   /** The tasks of one-offs that have exited with 0 on today's data. */
   readonly #finished = new Set<string>()
@@ -85,11 +89,17 @@ export class Oracle {
    * @param number The release that the user was told of, if any.
    * @param from The release that a rollback deploys.
    */
-  deploy(files: Files, number: number | undefined, from?: Release): boolean {
+  deploy(
+    files: Files,
+    number: number | undefined,
+    { from, prunes }: { readonly from?: Release; readonly prunes: boolean },
+  ): boolean {
     // No stack file here drops a rule, so a missing one was added by hand.
     if (from === undefined && this.rules.some((path) => !files.rules.includes(path))) return false
     const task = { version: files.version, password: this.password }
-    if (files.hasSeed) this.#job('seed', task, from)
+    const hasSeed = from === undefined ? files.hasSeed : from.seed !== undefined
+    if (hasSeed) this.#job('seed', task, from?.seed)
+    const seed = hasSeed || !prunes ? this.#seed : undefined
     const isMigrated = this.#migration === 'pre-deploy' || this.#job('migrate', task, from)
     const { replicas } = this
     if (isMigrated) this.replicas = files.replicas
@@ -100,9 +110,10 @@ export class Oracle {
     // A rollback removes no access rule, not even of a service that it creates again.
     if (hasSucceeded) for (const path of [...files.rules, ...this.#removedPaths]) this.protectedPaths.add(path)
     if (hasSucceeded) this.#removedPaths = []
+    if (hasSucceeded) this.#seed = seed
     if (hasSucceeded && this.untried === undefined) this.report = task.version
     if (number !== undefined)
-      this.releases.push({ ...task, number, files, hasSucceeded, isUndone: false, isRollback: from !== undefined })
+      this.releases.push({ ...task, number, files, seed, hasSucceeded, isUndone: false, isRollback: from !== undefined })
     else if (hasSucceeded) Object.assign(this.releases.at(-1) ?? {}, { hasSucceeded })
     return hasSucceeded
   }
@@ -112,13 +123,13 @@ export class Oracle {
     const task = { version: files.version, password: this.password }
     if (files.hasSeed) this.#job('seed', task)
     this.#job('migrate', task)
-    this.releases.push({ ...task, number, files, hasSucceeded: false, isUndone: false })
+    this.releases.push({ ...task, number, files, seed: this.#seed, hasSucceeded: false, isUndone: false })
   }
 
   rollBack(target: Release | undefined, number: number | undefined): boolean {
     if (target === undefined) return false
     if (isGood(target)) for (const each of this.releases) each.isUndone ||= each.number > target.number
-    return this.deploy(target.files, number, target)
+    return this.deploy(target.files, number, { from: target, prunes: true })
   }
 
   /** Gives `web` alone the task of that release. */
@@ -146,6 +157,7 @@ export class Oracle {
   /** Removes the services and their volumes, and keeps the history. */
   deleteData(): void {
     this.#removedPaths = this.rules
+    this.#seed = undefined
     for (const each of [this.#finished, this.#complete, this.protectedPaths]) each.clear()
     Object.assign(this, { schema: 0, replicas: 0, web: undefined, untried: undefined, report: undefined })
   }
@@ -180,7 +192,8 @@ export class Oracle {
     return works
   }
 
-  #job(name: string, task: Task, from?: Release): boolean {
+  #job(name: string, task: Task, from?: Task): boolean {
+    if (name === 'seed') this.#seed = task
     const key = this.#keyOf(name, task)
     const isComplete = this.#inherits(name, task, from) || this.#complete.get(name) === key || this.#run(name, task)
     this.#complete.set(name, isComplete ? key : '')
@@ -188,7 +201,7 @@ export class Oracle {
   }
 
   /** A rollback never repeats finished work, whichever password it has today. */
-  #inherits(name: string, task: Task, from: Release | undefined): boolean {
+  #inherits(name: string, task: Task, from: Task | undefined): boolean {
     const isFinished = from !== undefined && [from, task].some((each) => this.#finished.has(this.#keyOf(name, each)))
     if (isFinished) this.#finished.add(this.#keyOf(name, task))
     return isFinished
