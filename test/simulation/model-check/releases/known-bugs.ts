@@ -43,6 +43,7 @@ export const knownBugs: Readonly<Record<string, string>> = {
     'deploy,deploy,rule by hand,delete data,deploy without rule,deploy bad migration,rollback',
   'a rollback onto deleted data runs a seed that its release has not pruned':
     'pre-deploy,seed job,deploy,deploy without seed,deploy,rollback 2 back,deploy detached,deploy,delete data,rollback 1 back',
+  'a scale does not resume a paused restart': 'pre-deploy,deploy bad migration,restart,scale to zero,scale up',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

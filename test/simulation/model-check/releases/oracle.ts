@@ -150,8 +150,11 @@ export class Oracle {
 
   /** A restart runs the pre-deploy command again. */
   restart(): void {
-    if (this.untried !== undefined) this.#tryAgain()
-    else if (this.web !== undefined && this.#migration === 'pre-deploy') this.#run('migrate', this.web)
+    if (this.untried !== undefined) {
+      this.#tryAgain()
+      // A restart is a rollout, so a failed pre-deploy command pauses it as it would an update.
+      this.#isPaused ||= this.web === undefined && this.#migration === 'pre-deploy'
+    } else if (this.web !== undefined && this.#migration === 'pre-deploy') this.#run('migrate', this.web)
   }
 
   /** Removes the services and their volumes, and keeps the history. */
