@@ -6,6 +6,11 @@ import type { Principal } from './principal.js'
 
 /** Longest time one call may be given, in milliseconds. */
 export const deadlineMsMax = 3_600_000
+/**
+ * The request id of the read by which a client compares its paths to the leader. That read always waits for a round of Raft, as a
+ * write does, so a follower forwards it without a witness.
+ */
+export const pathProbeId = 'distance'
 /** Longest request id. */
 export const requestIdCharsMax = 128
 

@@ -85,7 +85,7 @@ export class JointConfig {
     return Math.min(this.incoming.committedIndex(acknowledged), this.outgoing.committedIndex(acknowledged))
   }
 
-  /** True if the voters that pass the test are a majority of both halves. */
+  /** True if the voters that pass the test are a majority of both halves. @internal */
   isQuorum(passes: (id: RaftId) => boolean): boolean {
     return this.committedIndex({ ackedIndex: (id) => (passes(id) ? 1 : 0) }) >= 1
   }

@@ -16,6 +16,7 @@ export const exemptions: Readonly<Record<string, readonly string[]>> = {
     ...['DriverCommands', 'DriverSuite', 'StorageSuite', 'TransportSuite', 'SuiteTest', 'SuiteRunner', 'SimCore'],
     ...['Transport', 'Connection', 'Listener', 'Storage.batch', 'Storage.close', 'Storage.get', 'Storage.range'],
   ],
+  'its mistakes fail the check that calls it, which history-model.test.ts tests': ['HistoryModel'],
   'it is part of a test, which its error should fail': ['ManualClock', 'TestAuthority', 'Credentials'],
   'skein supplies it, and a driver only passes it on': ['Unit.start(onDelay)', 'ExecOptions.onDelay'],
   'skein never calls it, and only takes a type from it': ['Queue.result'],

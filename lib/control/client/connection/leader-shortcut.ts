@@ -8,6 +8,7 @@
 import type { Clock } from '../../../base/clock.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import { wireNameOf } from '../../../protocol/contract/authorize.js'
+import { pathProbeId } from '../../../protocol/contract/call.js'
 import { callEnvelope } from '../../../protocol/contract/envelope.js'
 import { statusOf } from './manager-status.js'
 
@@ -96,7 +97,7 @@ export class LeaderShortcut {
   /** Times a read of `probedQueue`. Undefined if it fails. */
   async #timeOf(link: Link): Promise<number | undefined> {
     const { clock } = this.#deps
-    const envelope = callEnvelope({ queue: probedQueue }, { requestId: 'distance', deadlineMs: readMs }, 'direct')
+    const envelope = callEnvelope({ queue: probedQueue }, { requestId: pathProbeId, deadlineMs: readMs }, 'direct')
     let bestMs = Number.POSITIVE_INFINITY
     for (let sample = 0; sample < samples; sample++) {
       const beginMs = clock.now()

@@ -2,7 +2,7 @@
 import { AbortControllerPool } from '../../../base/async/cancellers.js'
 import { SkeinError } from '../../../base/errors.js'
 import { supports } from '../../../model/capabilities.js'
-import type { CallHead } from '../../../protocol/contract/call.js'
+import { type CallHead, pathProbeId } from '../../../protocol/contract/call.js'
 import { type MethodParams, type MethodResult, traitsOf, type UnaryMethod } from '../../../protocol/contract/control.js'
 import type { ControlDeps } from './deps.js'
 
@@ -38,7 +38,11 @@ export class Forwarder {
     const call = { leader, abandon: deposed.abort }
     this.#calls.add(call)
     try {
-      return await this.#deps.forward(leader, method, params, { ...head, signal: deposed.signal, witness: this.#witness(method) })
+      return await this.#deps.forward(leader, method, params, {
+        ...head,
+        signal: deposed.signal,
+        witness: this.#witness(method, head),
+      })
     } catch (error) {
       if (!deposed.signal.aborted || head.signal?.aborted) throw error
       const message = `node ${leader} is no longer the leader, and has not responded`
@@ -67,9 +71,9 @@ export class Forwarder {
     this.#cancelWait = undefined
   }
 
-  #witness(method: UnaryMethod): CallHead['witness'] {
+  #witness(method: UnaryMethod, { requestId }: CallHead): CallHead['witness'] {
     const traits = traitsOf(method)
-    if (traits.effect !== 'read' && !('isInLeaderMemory' in traits)) return undefined
+    if ((traits.effect !== 'read' && !('isInLeaderMemory' in traits)) || requestId === pathProbeId) return undefined
     return supports(this.#deps.store.view().cluster, 'readWitnesses') ? this.#deps.raft.witness() : undefined
   }
 }
