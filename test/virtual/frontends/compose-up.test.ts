@@ -147,3 +147,8 @@ t.test('up and start fail at once if another service holds a host port', async (
   const twice = project('twice', { a: { ...base, ports: ['81:80'] }, b: { ...base, ports: ['81:80'] } })
   t.match(await twice.compose('up -d'), { code: 1, err: /twice_b: port 81\/tcp is taken on its node by service twice_a/ })
 })
+
+t.test('up accepts the flag that a refusal about access rules names', async (t) => {
+  const { project } = await setUp(t)
+  t.match(await project('app', { web: base }).compose('up -d --revert-access-rules'), { code: 0 })
+})

@@ -24,6 +24,7 @@ interface UpFlags {
   readonly build?: boolean
   readonly pull?: 'always' | 'missing' | 'policy'
   readonly message?: string
+  readonly revertAccessRules?: true
   readonly yes?: boolean
 }
 
@@ -38,6 +39,7 @@ export function addUpCommand(compose: Command, withSession: WithSession): void {
     .option('--remove-orphans', 'remove services that are no longer in the Compose files')
     .option('--build', 'build images even if they exist')
     .option('--message <text>', 'record a note with the release, such as its commit')
+    .option('--revert-access-rules', 'undo access rules that were set outside the Compose files')
     .option('--no-build', 'do not build missing images')
     .addOption(new Option('--pull <policy>', 'with always, look up each tag again').choices(['always', 'missing', 'policy']))
     .addOption(new Option('--quiet-pull').hideHelp())
@@ -71,6 +73,7 @@ async function deploy(session: CliSession, loaded: Stack, named: readonly string
         anonymousVolumes: flags.renewAnonVolumes ? 'renew' : 'keep',
         prune: flags.removeOrphans,
         message: flags.message,
+        ...(flags.revertAccessRules && { revertAccessRules: true }),
         build: flags.build ?? 'missing',
         pull: flags.pull === 'always' ? 'always' : 'missing',
       },
