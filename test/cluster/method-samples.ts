@@ -33,6 +33,8 @@ const overrides: { readonly [M in AnyMethod]?: (ref: string) => object } = {
   'routes.why': (ref) => ({ url: `http://${ref}.test/`, addresses: [] }),
   'tasks.list': (service) => ({ service }),
   'tasks.exec': () => ({ request: { type: 'stats' } }),
+  'kv.writes': (ref) => ({ writes: [[ref, 'kv.put', { key: ref, value: Buffer.from(ref) }]] }),
+  'claims.writes': (ref) => ({ writes: [[ref, 'claims.drop', { ticket: ref }]] }),
   'claims.ask': () => ({ kind: 'lock' }),
   'registries.login': () => ({ registry: `127.0.0.1:${(registry.address() as AddressInfo).port}` }),
   'webhook.set': () => ({ url: `http://127.0.0.1:${(registry.address() as AddressInfo).port}/` }),

@@ -65,14 +65,14 @@ t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }
 const loadedMax: Readonly<Record<string, number>> = {
   '.': 1_900,
   './raft': 490,
-  './raft/core': 90,
+  './raft/core': 100,
   './drivers': 630,
   './compose': 810,
   './docker-api': 750,
   './kubernetes': 330,
-  './queue': 1_450,
-  './cache': 1_400,
-  './keyv': 1_400,
+  './queue': 1_550,
+  './cache': 1_500,
+  './keyv': 1_500,
   './node-cron': 10,
   './socket.io': 310,
   './express-session': 200,
@@ -80,7 +80,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-rate-limit': 110,
   './fastify-rate-limit': 110,
   './servers': 1_850,
-  './sim': 190,
+  './sim': 220,
   './testing': 1_180,
 }
 

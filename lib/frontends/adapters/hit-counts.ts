@@ -4,7 +4,7 @@
  */
 
 import { systemClock } from '../../base/system.js'
-import { countKey } from '../../protocol/contract/apps/kv.js'
+import { countKey } from '../../protocol/contract/apps/kv-count.js'
 import type { KeySpace, RemainingDeadline } from './key-space.js'
 
 export interface Hits {

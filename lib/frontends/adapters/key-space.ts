@@ -7,7 +7,8 @@ import { createHash } from 'node:crypto'
 import { type Clock, clockKey } from '../../base/clock.js'
 import { systemClock } from '../../base/system.js'
 import { transactionItemsMax } from '../../model/apps/kv.js'
-import type { CountingKV, KeyEntry, KV } from '../../protocol/contract/apps/kv.js'
+import type { KeyEntry, KV } from '../../protocol/contract/apps/kv.js'
+import type { CountingKV } from '../../protocol/contract/apps/kv-count.js'
 
 /** Returns the options for the next call, with the time that is left. */
 export type RemainingDeadline = () => { readonly deadlineMs: number }

@@ -15,6 +15,7 @@ import type { List, Version } from '../objects.js'
 import { bytes, count, ref, key as text } from '../schemas.js'
 import { batchedWritesMax, batchMethod, requestIdSchema } from './batched-writes.js'
 import { key } from './key.js'
+import type { CappedCount } from './kv-count.js'
 
 /** A key with its value, and the version of its last write. */
 export interface KeyEntry {
@@ -206,29 +207,6 @@ export interface KV {
    * if (calls > 100) console.log('over the limit for this minute')
    */
   increment(key: string, by?: number, o?: Call & Pick<KeyLifetime, 'ttlMs'>): Promise<number>
-}
-
-/**
- * The response to `kv.count`.
- * @internal
- */
-export interface CappedCount {
-  /** The count before this call. */
-  readonly before: number
-  /** By the leader's wall clock. */
-  readonly expiresAtMs?: number
-}
-
-/**
- * A hidden member of `cluster.kv`, for the rate limit stores, which may come from another copy of skein.
- * @internal
- */
-export const countKey = Symbol.for('skein.kv.count')
-
-/** @internal */
-export interface CountingKV {
-  /** Adds `by` to a counter, but not beyond `max`. Resolves to undefined, and adds nothing, below the capability `cappedCounts`. */
-  [countKey](count: { key: string; by: number; max: number; ttlMs: number }, o: Call): Promise<CappedCount | undefined>
 }
 
 /** A larger write is not batched. Its bytes cost more than its call, and a full batch must stay small enough for a slow connection. */

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { KV, Peer } from '../../../../lib/index.js'
-import { type CountingKV, countKey } from '../../../../lib/protocol/contract/apps/kv.js'
+import { type CountingKV, countKey } from '../../../../lib/protocol/contract/apps/kv-count.js'
 import type { Teardown } from '../../support.js'
 
 /** Three members of one cluster. */
