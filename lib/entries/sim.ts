@@ -18,6 +18,7 @@ export {
   type HistoryModel,
   type HistoryVerdict,
   type ModelCall,
+  type ModelVerdict,
   type Operation,
   parseHistory,
 } from '../lab/sim/linearizability/index.js'

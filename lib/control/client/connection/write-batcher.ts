@@ -165,7 +165,7 @@ export class WriteBatcher implements ControlCaller {
       if (isUnsupported) [this.#isSupported, this.#unbatchedUntilMs] = [false, this.#clock.now() + unbatchedMs]
       // A forbidden write is sent again too, so that its error and its audit entry name its own method.
       if (isUnsupported || isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) for (const write of writes) this.#resend(write, sentMs)
-      else for (const write of writes) write.result.reject(errorOf(write, method, error))
+      else for (const write of writes) write.result.reject(errorOf(write, error))
     } finally {
       this.#batchedInFlight -= writes.length
     }
@@ -217,9 +217,7 @@ function isRejection(response: unknown): response is WriteRejection {
   return typeof response === 'object' && response !== null && 'code' in response
 }
 
-/** Rewords the error of a whole batch for one of its writes. */
-function errorOf({ method, head }: Waiting, batchMethod: BatchMethod, error: unknown): unknown {
-  if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) return unknownOutcome(method, head.requestId, error)
-  if (!(error instanceof SkeinError) || !error.message.startsWith(batchMethod)) return error
-  return new SkeinError(error.code, method + error.message.slice(batchMethod.length), error.detail, { cause: error })
+/** A retry of one write needs its own request id, and not that of its batch. */
+function errorOf({ method, head }: Waiting, error: unknown): unknown {
+  return isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(method, head.requestId, error) : error
 }

@@ -20,7 +20,7 @@ export interface CheckOptions {
 }
 
 /** The result of a check. `states` counts the search states visited over all keys. */
-export type HistoryVerdict<Call = Operation> =
+export type HistoryVerdict =
   | { readonly outcome: 'linearizable'; readonly operations: number; readonly keys: number; readonly states: number }
   /**
    * `history` has the key's calls that had begun when the violation became certain. `witness` is a readable explanation. If the
@@ -30,11 +30,16 @@ export type HistoryVerdict<Call = Operation> =
       readonly outcome: 'violated'
       readonly key: string
       readonly states: number
-      readonly history: readonly Call[]
+      readonly history: readonly Operation[]
       readonly witness: string
     }
   /** No key is known to be violated, and these could not be decided within `statesMax`. */
   | { readonly outcome: 'undecided'; readonly keys: readonly string[]; readonly states: number }
+
+/** A `HistoryVerdict` on the calls of your own model. */
+export type ModelVerdict<Call> =
+  | Exclude<HistoryVerdict, { outcome: 'violated' }>
+  | (Omit<Extract<HistoryVerdict, { outcome: 'violated' }>, 'history'> & { readonly history: readonly Call[] })
 
 /**
  * Checks that every key behaved like an atomic register, or like the given `model`. If several keys fail, the shortest counterexample is reported.
@@ -54,11 +59,11 @@ export function checkHistory(history: readonly Operation[], options?: CheckOptio
 export function checkHistory<State, Call extends ModelCall>(
   history: readonly Call[],
   options: CheckOptions & { readonly model: HistoryModel<State, Call> },
-): HistoryVerdict<Call>
+): ModelVerdict<Call>
 export function checkHistory(
   history: readonly object[],
   options: CheckOptions & { readonly model?: HistoryModel } = {},
-): HistoryVerdict<ModelCall> {
+): ModelVerdict<ModelCall> {
   warnOfUnknownOptions('checkHistory', options, ['statesMax', 'model'], {
     harm: { model: 'the history is checked as a register' },
   })
@@ -78,11 +83,7 @@ interface Counterexample<Call> {
   readonly witness: string
 }
 
-function check<Call extends TimedCall>(
-  subject: Subject<Call>,
-  input: readonly object[],
-  statesMax: number,
-): HistoryVerdict<Call> {
+function check<Call extends TimedCall>(subject: Subject<Call>, input: readonly object[], statesMax: number): ModelVerdict<Call> {
   const history = validateHistory(subject, input)
   const calls = history.filter(subject.matters)
   const violated: Counterexample<Call>[] = []

@@ -8,6 +8,6 @@
  * May import: base. Must never know: who recorded the history, and how.
  * @module
  */
-export { type CheckOptions, checkHistory, type HistoryVerdict } from './check.js'
+export { type CheckOptions, checkHistory, type HistoryVerdict, type ModelVerdict } from './check.js'
 export { formatHistory, type Operation, parseHistory, type Value } from './history.js'
 export type { HistoryModel, ModelCall } from './model.js'
