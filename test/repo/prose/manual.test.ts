@@ -1,6 +1,6 @@
 /**
- * Checks that the documentation matches the code (exit codes, limits and file names), and names a release only where it
- * must. `page` reads a Markdown page under docs/.
+ * Checks that the documentation matches the code (exit codes, limits and file names), stays short, and names a release only
+ * where it must. `page` reads a Markdown page under docs/.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -55,6 +55,16 @@ t.test('every source file that the design documents name exists', async (t) => {
   for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
 })
 
+const guides = documents.filter((path) => path.startsWith('docs/guides/'))
+const wordsIn = (path: string) => read(path).trim().split(/\s+/).length
+
+t.test('each guide has at most 2,500 words; delete whole passages, and never shorten a sentence for it', async (t) => {
+  t.strictSame(
+    guides.filter((path) => wordsIn(path) > 2_500),
+    [],
+  )
+})
+
 const tarball = `skein-${releaseVersion}.tgz`
 
 t.test("install commands name this release's tarball, because a wildcard can match an older one", async (t) => {
@@ -91,9 +101,9 @@ t.test('only the pages on upgrades and formats name a release or a feature level
 
 t.test('each feature that stability.md lists as a preview is marked as one in its guide', async (t) => {
   const features = page('reference/stability').match(/^\| \[.*(?=\| preview \|)/gm) ?? []
-  const guides = features.join().match(/(?<=\]\()[^)#]+/g) ?? []
-  t.not(guides.length, 0)
-  for (const guide of guides) t.ok(/\[previews?\]\([^)]*stability\.md/.test(read(join('docs/reference', guide))), guide)
+  const linked = features.join().match(/(?<=\]\()[^)#]+/g) ?? []
+  t.not(linked.length, 0)
+  for (const guide of linked) t.ok(/\[previews?\]\([^)]*stability\.md/.test(read(join('docs/reference', guide))), guide)
 })
 
 t.test('every test that stability.md relies on exists', async (t) => {
