@@ -1,4 +1,4 @@
-/** The tracing channels of `node:diagnostics_channel`. See docs/guides/job-progress.md. */
+/** The tracing channels of `node:diagnostics_channel`. See docs/guides/queues/progress.md. */
 import { type TracingChannel, tracingChannel } from 'node:diagnostics_channel'
 import type { AddTrace, AttemptTrace } from './types.js'
 

@@ -1,6 +1,6 @@
 /**
  * The records and limits of job schedules, which add a job to a queue by a cron expression or at an interval. See
- * docs/guides/job-schedules.md.
+ * docs/guides/queues/schedules.md.
  */
 import { isName, type JobPolicy } from './queue.js'
 

@@ -33,15 +33,15 @@ const programs: Readonly<Record<string, Program>> = {
     signal: 'SIGINT',
   },
   'from-redis': { prints: /^sending to ada@example\.com\n$/ },
-  'job-flows': { prints: /^sent the payment for order 7 to ada@example\.com\n$/ },
-  'job-schedules': {
+  'queues/flows': { prints: /^sent the payment for order 7 to ada@example\.com\n$/ },
+  'queues/schedules': {
     prints: /^sending the report of user 1\n/m,
     trigger: 'await reports.add({ user: 1 })',
     signal: 'SIGINT',
   },
   kv: { prints: /^on\n\{ theme: 'dark' \}\n$/ },
   pubsub: { prints: /^user 42 has changed\n$/ },
-  'queue-workers': { prints: /^200\n$/, trigger: addPing, signal: 'SIGTERM' },
+  'queues/workers': { prints: /^200\n$/, trigger: addPing, signal: 'SIGTERM' },
   queues: { prints: /^sent to user@example\.com\n$/ },
   'separate-managers': { prints: /^start number 1\n$/, signal: 'SIGTERM' },
 }

@@ -1,4 +1,4 @@
-/** The public types and RPC declarations with which callers read what a queue job waits for. See docs/guides/job-flows.md. */
+/** The public types and RPC declarations with which callers read what a queue job waits for. See docs/guides/queues/flows.md. */
 
 import * as v from 'valibot'
 import { isName, type QueueJobState, queueNameMessage } from '../../../model/apps/queue.js'

@@ -1,6 +1,6 @@
 /**
  * The public types and RPC declarations of schedules that add jobs to a queue, by a cron expression or at an interval. See
- * docs/guides/job-schedules.md, and `../define.ts` for the fields of a declaration.
+ * docs/guides/queues/schedules.md, and `../define.ts` for the fields of a declaration.
  */
 
 import * as v from 'valibot'

@@ -5,6 +5,6 @@ const peer = await createPeer()
 async function resize(_, size) {
   while (size === 720 && (await videos.list()).items[0].progress !== 50) await sleep(20)
 }
-// recipe job-progress: videos.work
+// recipe queues/progress: videos.work
 console.log(progress, logs.join())
 await peer.stop()
