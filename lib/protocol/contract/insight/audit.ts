@@ -1,6 +1,6 @@
 /**
  * The public type and RPC declarations of the audit trail, which records who changed what and which calls were refused. See
- * docs/guides/audit.md, and `../define.ts` for the fields of a declaration.
+ * docs/guides/events.md#the-audit-trail, and `../define.ts` for the fields of a declaration.
  */
 
 import * as v from 'valibot'

@@ -141,11 +141,11 @@ function resourceKeys(runsContainer: boolean) {
  *   network](docs/guides/clustered-software.md). On other networks it has no effect.
  * - `x-skein-autoscale`: The number of replicas follows the load. See [autoscaling](docs/guides/autoscaling.md).
  * - `x-skein-deadline`: A run of a job that takes longer than this is stopped, and fails.
- * - `x-skein-group`: Services with the same name here are [members of one group](docs/guides/clustered-updates.md), and stop one
- *   at a time.
+ * - `x-skein-group`: Services with the same name here are [members of one
+ *   group](docs/guides/clustered-software.md#update-the-members), and stop one at a time.
  * - `x-skein-min-running`: At least this many tasks keep running during updates and drains.
  * - `x-skein-parallel`: This many tasks of a job run at once. The default is `replicas`.
- * - `x-skein-priority`: This sets the [priority](docs/guides/quotas.md#priorities-and-fair-shares) of pending tasks.
+ * - `x-skein-priority`: This sets the [priority](docs/guides/namespaces.md#priorities-and-fair-shares) of pending tasks.
  * - `x-skein-schedule`: The service is a job that runs on a schedule. The value is a cron expression, or a map.
  * - `x-skein-skip-on-rollback`: With `false`, a stack rollback [reruns this job](docs/guides/migrations.md#rollbacks).
  */

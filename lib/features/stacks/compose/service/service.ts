@@ -132,7 +132,7 @@ export function serviceName(stack: string, key: string): string {
  * - `secrets`, `configs`, `networks`, `ports`, `healthcheck`, `deploy`: The keys of each of these sections are listed below.
  * - `depends_on`: A dependency on a service that is not in the deploy is reported. A container that others await with
  *   `service_completed_successfully` becomes a job.
- * - `gpus` (mapped): The task reserves the [generic resource](docs/guides/gpus.md) `gpu`.
+ * - `gpus` (mapped): The task reserves the [generic resource](docs/guides/placement.md#gpus-and-other-countable-resources) `gpu`.
  *   The value is `all`, a count, or a list as under `reservations.devices`.
  * - `x-skein-driver`: This names the driver that runs the service, such as `docker` or `process`. See the
  *   [example](docs/guides/stack-files.md#an-example).

@@ -54,7 +54,7 @@ t.test('each key that Swarm honours has a case', async (t) => {
 })
 
 t.test("the migration guide has the table of differences, and the replacements for Swarm's labels", async (t) => {
-  const guide = readFileSync(new URL('../../../../../../docs/guides/swarm-differences.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../../../../../docs/guides/from-swarm.md', import.meta.url), 'utf8')
   t.equal(/^\| In Swarm .*?(?=\n\n)/ms.exec(guide)?.[0], tableText())
   for (const [theirs, ours] of Object.entries(labelReplacements))
     t.ok(guide.includes(`\`com.docker.swarm.${theirs}\` | \`${ours}\``), ours)
