@@ -76,7 +76,7 @@ export class OwnVote {
     let index: number | undefined
     while (!signal.aborted && !this.#closed.signal.aborted && !this.#isAlone) {
       if (this.isRecorded) index ??= raft.status().appliedIndex
-      if (index !== undefined && (await this.#askLeader(index).catch(() => false)) && this.isRecorded) break
+      if (index !== undefined && (await this.#seesVotesAtRest(index, signal).catch(() => false)) && this.isRecorded) break
       if (clock.now() >= endMs) {
         logger.warn({}, 'this manager started before the voters were updated; check skein node ls before you stop another')
         break
@@ -85,6 +85,16 @@ export class OwnVote {
     }
     this.#readyAtMs = clock.now()
     this.#publishIfStale()
+  }
+
+  /**
+   * A change of voters takes effect where it is applied, and the leader applies it first. If it crashed before another voter knew
+   * of the commit, the others would still need its vote. So this manager applies all that the leader has committed.
+   */
+  async #seesVotesAtRest(index: number, signal: AbortSignal): Promise<boolean> {
+    if (!(await this.#askLeader(index))) return false
+    await this.#deps.raft.read({ deadlineMs: callMs, signal, isUrgent: true })
+    return true
   }
 
   async #askLeader(index: number): Promise<boolean> {
