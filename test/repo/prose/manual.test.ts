@@ -65,6 +65,11 @@ t.test('each guide has at most 2,500 words; delete whole passages, and never sho
   )
 })
 
+t.test('the guides have at most 78,000 words in all, so that splitting a page is no way to add more', async (t) => {
+  const words = guides.reduce((total, path) => total + wordsIn(path), 0)
+  t.ok(words <= 78_000, `${words} words`)
+})
+
 const tarball = `skein-${releaseVersion}.tgz`
 
 t.test("install commands name this release's tarball, because a wildcard can match an older one", async (t) => {

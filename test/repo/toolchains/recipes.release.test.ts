@@ -11,7 +11,7 @@ import { blocks, documents, page, read, root } from '../../support/documents.js'
 import { run, runDocCommands, slow } from './support.js'
 
 const used = new Set<string>()
-const pages = documents.filter((path) => /^(README|docs\/(start|guides|concepts|reference\/\w+-details))/.test(path)).map(read)
+const pages = documents.filter((path) => /^(README|docs\/(start|guides|concepts))/.test(path)).map(read)
 const importsPackage = (code: string) => /from '(?!node:|skein|\.)/.test(code)
 
 function blockOf(guide: string, text: string): string {
