@@ -295,3 +295,8 @@ export function batchError(call: string, done: number, total: number, error: unk
 export function unexpectedOption(option: string, got: unknown, expected: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${messageOf(got)}`, { option, got })
 }
+
+/** @param what The call or the wait that was given up. */
+export function abortedError(what: string, message: string, cause?: unknown): SkeinError<'ERR_SKEIN_ABORTED'> {
+  return new SkeinError('ERR_SKEIN_ABORTED', message, { what }, cause === undefined ? undefined : { cause })
+}

@@ -1,5 +1,5 @@
 /** The lifecycle of a peer: an ordered list of parts that start first to last and stop last to first. */
-import { messageOf, SkeinError } from '../base/errors.js'
+import { abortedError, messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import type { StalledSteps } from './stopping/stalled-steps.js'
 
@@ -64,5 +64,5 @@ export function throwIfStopping(stopping: AbortSignal): void {
 /** The error for a failed start. An abort surfaces as different errors depending on timing, so those become the `cause`. */
 export function startFailure(error: unknown, signal: AbortSignal | undefined): unknown {
   if (signal?.aborted !== true) return error
-  return new SkeinError('ERR_SKEIN_ABORTED', 'the start of the peer was aborted', { what: 'createPeer' }, { cause: error })
+  return abortedError('createPeer', 'the start of the peer was aborted', error)
 }

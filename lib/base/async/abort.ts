@@ -1,4 +1,4 @@
-import { SkeinError } from '../errors.js'
+import { abortedError } from '../errors.js'
 
 /**
  * Waits for `work` until `signal` aborts. The work is not cancelled, and a later result is ignored.
@@ -8,7 +8,7 @@ export function abortable<T>(work: Promise<T>, signal: AbortSignal, what: string
   return new Promise<T>((resolve, reject) => {
     const onAbort = (): void => {
       const cause: unknown = signal.reason
-      reject(new SkeinError('ERR_SKEIN_ABORTED', `${what}: aborted`, { what }, { cause }))
+      reject(abortedError(what, `${what}: aborted`, cause))
     }
     const settled = (): void => signal.removeEventListener('abort', onAbort)
     if (signal.aborted) onAbort()

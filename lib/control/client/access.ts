@@ -2,8 +2,9 @@
  * The client's `cluster.access` API, which manages access keys: revocable credentials with one role. A key's secret is generated
  * here, and the cluster receives only its fingerprint.
  */
+
 import { isSkeinError } from '../../base/errors.js'
-import { listOf } from '../../model/nodes/host-measures.js'
+import { listSome } from '../../base/text/list-some.js'
 import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
 import { headOf, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
@@ -47,7 +48,7 @@ export function accessOver({ call, caller, warn, warnings }: ClientCalls): Acces
       const { survivors = [] } = (await call('access.revoke', { ref }, o)) ?? {}
       const hint = 'revoke those that you do not trust with skein access revoke; skein access ls shows who created each'
       if (survivors.length > 0)
-        warn(o, 'access', `the access keys that ${ref} has created still work: ${listOf(survivors)}; ${hint}`)
+        warn(o, 'access', `the access keys that ${ref} has created still work: ${listSome(survivors)}; ${hint}`)
     },
   }
 }

@@ -3,7 +3,7 @@
 import { customAlphabet } from 'nanoid'
 import { abortable } from '../../base/async/abort.js'
 import { timerMaxMs } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { oneOffLabel, stemLengthMax } from '../../model/spec/one-off.js'
@@ -177,5 +177,5 @@ async function* outputOf(
 }
 
 function aborted({ name }: Service, signal: AbortSignal | undefined): SkeinError<'ERR_SKEIN_ABORTED'> {
-  return new SkeinError('ERR_SKEIN_ABORTED', `job ${name} was cancelled`, { what: 'jobs.run' }, { cause: signal?.reason })
+  return abortedError('jobs.run', `job ${name} was cancelled`, signal?.reason)
 }

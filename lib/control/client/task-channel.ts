@@ -2,9 +2,10 @@
  * The channel through the leader to a task's node, for commands and archives. Streams flow only towards the caller, so each piece
  * of input is a request of its own. Streams are never retried, so no command and no input arrives twice.
  */
+
 import { nanoid } from 'nanoid'
 import * as v from 'valibot'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { TerminalSize } from '../../model/tasks/task-io.js'
 import { piecesOf, type TaskRequest, type TaskResponse, taskRequestSchema } from '../../protocol/contract/peers/task-access.js'
@@ -106,6 +107,6 @@ function checked(name: string, request: object): TaskRequest {
 }
 
 export function missingResponseError(what: string, signal: AbortSignal | undefined): SkeinError {
-  if (signal?.aborted) return new SkeinError('ERR_SKEIN_ABORTED', `${what} was aborted by its caller`, { what })
+  if (signal?.aborted) return abortedError(what, `${what} was aborted by its caller`)
   return new SkeinError('ERR_SKEIN_STOPPED', `${what}: the task's node stopped responding`, { what })
 }

@@ -6,7 +6,7 @@
 import { abortable } from '../../base/async/abort.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import { copyInput } from '../../base/copy.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import { dismissPromise } from '../../base/user-code.js'
@@ -77,13 +77,7 @@ export class Workflow<in Event = never> {
   /** @throws {SkeinError} ERR_SKEIN_ABORTED */
   throwIfAborted(): void {
     const { signal } = this.#options
-    if (signal?.aborted)
-      throw new SkeinError(
-        'ERR_SKEIN_ABORTED',
-        `${this.name} was aborted by its caller`,
-        { what: this.name },
-        { cause: signal.reason },
-      )
+    if (signal?.aborted) throw abortedError(this.name, `${this.name} was aborted by its caller`, signal.reason)
   }
 
   /**

@@ -2,7 +2,7 @@
  * The client's backup API. `cluster.backup` streams the cluster state as one encrypted file. `cluster.backups` manages off-site
  * backups, which also include volume data and are written to a target: a directory or an S3 bucket.
  */
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
@@ -84,5 +84,5 @@ export async function* downloadBackup(caller: ControlCaller, o: BackupOptions): 
     }
   }
   // An aborted stream ends without an error and would look complete.
-  if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
+  if (signal?.aborted) throw abortedError('backup', 'backup: aborted', signal.reason)
 }

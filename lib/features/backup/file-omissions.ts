@@ -2,8 +2,8 @@
  * Builds the client's warnings about the volumes and images that a backup file does not contain, unless scheduled off-site
  * backups cover them.
  */
+import { listSome } from '../../base/text/list-some.js'
 import type { ClientCalls } from '../../control/client/calls.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
 
@@ -28,10 +28,10 @@ export async function omissionsOfFile({ call }: ClientCalls, { images, signal }:
   const names = isCovered ? [] : (stored?.items ?? []).map((each) => qualifiedName(each, each.name))
   return [
     ...(volumes.length > 0
-      ? [`a backup file holds no volume data, so it lacks ${listOf(volumes)}; skein backup --to URL includes it`]
+      ? [`a backup file holds no volume data, so it lacks ${listSome(volumes)}; skein backup --to URL includes it`]
       : []),
     ...(names.length > 0
-      ? [`the backup file lacks the stored images ${listOf([...new Set(names)])}; --images includes them`]
+      ? [`the backup file lacks the stored images ${listSome([...new Set(names)])}; --images includes them`]
       : []),
   ]
 }

@@ -1,7 +1,7 @@
 /** Describes what a restored cluster does that its operator may not expect. Pure. */
 
+import { listSome } from '../../base/text/list-some.js'
 import { nameKey } from '../../model/apps/lease.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { isSkipped } from '../../model/tasks/short-runs.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
@@ -32,7 +32,7 @@ export function restoreWarnings(
     stopped.length > 0 &&
       `these services may have completed, and stay stopped: ${stopped.join(', ')}; start those that should run with skein service start`,
     keys.length > 0 &&
-      `these access keys work again, even if they were revoked after ${created}: ${listOf(keys)}; check skein access ls, and repeat skein access revoke`,
+      `these access keys work again, even if they were revoked after ${created}: ${listSome(keys)}; check skein access ls, and repeat skein access revoke`,
     rehearsalWarning(view),
   ].flatMap((text) => text || [])
 }
@@ -46,5 +46,5 @@ export function rehearsalWarning(view: StoreView): string | undefined {
     return jobs === 0 || queue.isPaused ? [] : `${jobs} in ${qualifiedName(queue, queue.name)}`
   })
   if (queues.length === 0) return undefined
-  return `queue jobs are waiting (${listOf(queues)}), and an app in this test restore runs them with its real secrets; to prevent that, run skein queue pause QUEUE`
+  return `queue jobs are waiting (${listSome(queues)}), and an app in this test restore runs them with its real secrets; to prevent that, run skein queue pause QUEUE`
 }

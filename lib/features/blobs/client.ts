@@ -1,7 +1,7 @@
 /** The client side of `Cluster.blobs`, which uploads files or bytes to the cluster. A blob is stored under its SHA-256 digest. */
 
 import { stat } from 'node:fs/promises'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { shortDigest } from '../../model/data/blob.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
@@ -56,7 +56,7 @@ async function sourceOf(input: string | Uint8Array, signal: AbortSignal | undefi
     if (!(await stat(input)).isFile()) throw new Error(`${input} is not a file`)
     return await sourceOfFile(input, signal)
   } catch (cause) {
-    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'blobs.put was aborted', { what: 'blobs.put' }, { cause })
+    if (signal?.aborted) throw abortedError('blobs.put', 'blobs.put was aborted', cause)
     throw invalidOption('source', `blobs.put: expected bytes, or the path of a readable file (${messageOf(cause)})`, undefined)
   }
 }

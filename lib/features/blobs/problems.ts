@@ -3,9 +3,9 @@
  * another node could store a second. Pure.
  */
 
+import { listSome } from '../../base/text/list-some.js'
 import { type FoundProblem, nodeProblemId, type ProblemContext, type ProblemId } from '../../control/manager/problem-context.js'
 import { closedBecause, headOf, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/resources/blob/queries.js'
 import { blobStoresOf, liveHolders, takersOf } from './leader/placement.js'
@@ -34,7 +34,7 @@ function* findBlobs({ view }: ProblemContext): Generator<FoundProblem> {
       kind: 'copies',
       severity: 'warning',
       title: `${isLost ? 'No node that is up holds' : 'Only one node holds'} some of the stored images and files`,
-      detail: listOf(describeBlobUses(uses)),
+      detail: listSome(describeBlobUses(uses)),
       remedy: isLost
         ? 'bring back the nodes that are down, or deploy or push again'
         : "the leader's log explains why there is no second replica",

@@ -1,11 +1,13 @@
 /** Wraps bytes or a file for upload to the cluster, with a SHA-256 digest, a size, and reads at any offset. */
+
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { sha256Hex } from '../../base/values/sha256.js'
 import type { BlobSource } from './send.js'
 
 export function sourceOfBytes(bytes: Uint8Array): BlobSource {
-  const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
+  const digest = `sha256:${sha256Hex(bytes)}`
   return { digest, sizeBytes: bytes.length, read: async (offset, length) => bytes.subarray(offset, offset + length) }
 }
 

@@ -9,7 +9,7 @@
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { HandlerGroup, handlerStack } from '../../base/async/handler-group.js'
 import { backoffMs } from '../../base/backoff.js'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -118,7 +118,7 @@ export class DutyRunner {
   }
 
   reason(reason: string): SkeinError {
-    return new SkeinError('ERR_SKEIN_ABORTED', `${this.offer.label}: ${reason}`, { what: this.offer.label })
+    return abortedError(this.offer.label, `${this.offer.label}: ${reason}`)
   }
 
   /**

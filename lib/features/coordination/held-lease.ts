@@ -8,7 +8,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import type { Semaphore } from '../../base/async/semaphore.js'
 import { Waits } from '../../base/async/waits.js'
 import { backoffMs } from '../../base/backoff.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
@@ -55,7 +55,7 @@ export class HeldLease {
     setMaxListeners(0, this.signal)
     whenAborted(this.signal, () => {
       const cause: unknown = this.signal.reason
-      this.#waits.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the lease has ended', { what: 'lease' }, { cause }))
+      this.#waits.abort(abortedError('lease', 'the lease has ended', cause))
     })
   }
 
@@ -149,7 +149,7 @@ export class HeldLease {
   }
 
   #throwIfEnded(method: UnaryMethod): void {
-    if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method}: the lease has ended`, { what: method })
+    if (this.signal.aborted) throw abortedError(method, `${method}: the lease has ended`)
   }
 
   #write<M extends UnaryMethod>(method: M, params: MethodParams<M>): Promise<MethodResult<M>> {

@@ -6,7 +6,7 @@
 import { whenAborted } from '../../base/async/abort.js'
 import { Waits } from '../../base/async/waits.js'
 import { timerMaxMs } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { ClaimGrant, Lock, LockOptions } from '../../protocol/contract/apps/leases.js'
 import { headOf } from '../../protocol/contract/call-options.js'
@@ -41,9 +41,7 @@ export async function acquireLock(
   const endMs = clock.now() + waitMs
   const responseTimeoutMs = Math.min(deadlineMs, Math.max(waitMs, responseMsMin))
   const givenUp = new Waits()
-  const unlisten = whenAborted(signal, () =>
-    givenUp.abort(new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: label }, { cause: signal?.reason })),
-  )
+  const unlisten = whenAborted(signal, () => givenUp.abort(abortedError(label, `${label}: aborted`, signal?.reason)))
   const endWait = own.waits(givenUp)
   let cancelTimer: (() => void) | undefined
   const setDeadline = (afterMs: number, timeoutMs: number, reason: Reason, message: string): void => {

@@ -2,8 +2,9 @@
  * The distributed locks that one process holds or waits for, and their orderly release when the process stops. A claim is the
  * cluster's record of one lock request. It lasts no longer than the lease that the process keeps renewing.
  */
+
 import type { Waits } from '../../base/async/waits.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { HolderDeps } from './deps.js'
 import { settleMs } from './graceful-stop.js'
@@ -108,7 +109,7 @@ function lockSignal(name: string, claim: OwnClaim, recordLoss: (reason: unknown)
     const what = `lock ${name}`
     ended = {
       isLost,
-      reason: reason === releasedByApp ? new SkeinError('ERR_SKEIN_ABORTED', `${what} was released`, { what }) : reason,
+      reason: reason === releasedByApp ? abortedError(what, `${what} was released`) : reason,
     }
     own.abort(ended.reason)
   })

@@ -2,8 +2,9 @@
  * Implements `images.push` in the client: exports an image from the local Docker engine, and uploads the layers that the
  * cluster's built-in registry lacks.
  */
+
 import { tmpdir } from 'node:os'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import { tagName } from '../../model/data/stored-image.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
@@ -28,8 +29,7 @@ export async function pushImage(calls: ClientCalls, image: string, o: PushOption
     )
   const engine = new Engine(socket.replace(/^unix:\/\//, ''))
   const rethrowEngineError = (cause: unknown): never => {
-    if (signal.aborted)
-      throw new SkeinError('ERR_SKEIN_ABORTED', `image ${name}: the push was aborted`, { what: 'push' }, { cause })
+    if (signal.aborted) throw abortedError('push', `image ${name}: the push was aborted`, cause)
     if (cause instanceof SkeinError && !isSkeinError(cause, 'ERR_SKEIN_UNREACHABLE')) return failureOf(`image ${name}`)(cause)
     throw new SkeinError(
       'ERR_SKEIN_PRECONDITION',

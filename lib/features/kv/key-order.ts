@@ -5,9 +5,10 @@
  * The writes that have queued for a key are sent together, so a busy key costs no round trip for each write. Only retries can
  * reorder such a group. The newest write of its kind is held back, so that it takes effect last even then.
  */
+
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, SkeinError } from '../../base/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 
 /** Writes of one kind take the same path, and may be in flight together. Increments commute, so they never wait for each other. */
@@ -95,9 +96,7 @@ export class KeyOrder {
         const message = `an earlier write to the same key did not finish within ${deadlineMs} ms; this one was not sent`
         fail(new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'earlier write', timeoutMs: deadlineMs }))
       })
-      unlisten = whenAborted(signal, () =>
-        fail(new SkeinError('ERR_SKEIN_ABORTED', 'a write of a key was aborted by its caller', { what: 'write' })),
-      )
+      unlisten = whenAborted(signal, () => fail(abortedError('write', 'a write of a key was aborted by its caller')))
     })
   }
 

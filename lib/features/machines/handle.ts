@@ -2,9 +2,10 @@
  * The handle that `replicate` returns for one replicated state machine. `propose` and `query` go to the leader. `read` uses this
  * peer's own replica (its "copy"), which only a manager has.
  */
+
 import { types } from 'node:util'
 import type { Clock } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, SkeinError } from '../../base/errors.js'
 import { notBytes } from '../../base/machines/checks.js'
 import { machineKey, messageBytesMax } from '../../model/apps/machine.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
@@ -82,7 +83,7 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
     throw invalidOption('consistency', `read: consistency: expected one of ${consistencies.join(', ')}`, consistency)
   if (typeof look !== 'function')
     throw invalidOption('look', 'read: expected a function; to send a message, use query', undefined)
-  if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'read was aborted by its caller', { what: 'read' })
+  if (head.signal?.aborted) throw abortedError('read', 'read was aborted by its caller')
   rejectIfStopped(deps, name)
   const left = countdown(deps.clock, head)
   const replica = await deps.own?.replica(head)

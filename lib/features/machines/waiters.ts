@@ -2,7 +2,7 @@
 
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, type SkeinError } from '../../base/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 
 export type WaitLimits = Pick<CallHead, 'deadlineMs' | 'signal'>
@@ -71,5 +71,5 @@ export class Waiters {
 }
 
 function aborted(signal: AbortSignal | undefined): SkeinError {
-  return new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted by its caller', { what: 'machine' }, { cause: signal?.reason })
+  return abortedError('machine', 'the call was aborted by its caller', signal?.reason)
 }

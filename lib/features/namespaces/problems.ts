@@ -3,9 +3,9 @@
  * Pure.
  */
 
+import { listSome } from '../../base/text/list-some.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { contentsOf } from '../../protocol/store/resources/namespace/queries.js'
 import { awaitedNodes } from './purge-plan.js'
 
@@ -18,7 +18,7 @@ export const purgeProblems = { finders: [findPurges], endings: { purge: () => re
 export function* findPurges({ view, nowMs }: ProblemContext): Generator<FoundProblem> {
   for (const { id, name, isPurging, updatedAtMs } of view.namespaces()) {
     if (!isPurging) continue
-    const left = Object.entries(contentsOf(view, name)).map(([sort, names]) => names.length > 0 && `${sort}: ${listOf(names)}`)
+    const left = Object.entries(contentsOf(view, name)).map(([sort, names]) => names.length > 0 && `${sort}: ${listSome(names)}`)
     const nodes = awaitedNodes(view, name, nowMs).map((node) => `data on ${node.name} which is ${node.state}`)
     yield {
       id: `purge/${id}`,

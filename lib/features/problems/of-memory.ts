@@ -1,7 +1,7 @@
 /** Reports a problem in `skein status` when no voting manager stores the cluster state on disk. Pure. */
 
+import { listSome } from '../../base/text/list-some.js'
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { acceptsMemory, inMemoryLabel } from '../../model/nodes/in-memory.js'
 
 /** A manager with a directory that has just joined needs a moment to get its vote. */
@@ -22,7 +22,7 @@ export function findStateInMemory({ view, voterIds = [], isProduction }: Problem
       kind: 'host',
       severity: 'warning',
       title: "The cluster's state is only in memory",
-      detail: `no voting manager has a directory (${listOf(voters.map(({ name }) => name))}); if they crash or stop together, keys and jobs are lost`,
+      detail: `no voting manager has a directory (${listSome(voters.map(({ name }) => name))}); if they crash or stop together, keys and jobs are lost`,
       remedy: `replace them one at a time with managers that have a dir on a persistent disk; if this is intended, give them the label ${inMemoryLabel}=true`,
       graceMs: promotionMs,
     },

@@ -7,6 +7,7 @@
  * node does not respond to this manager, whatever its record says. A retired node is down, and not expected back.
  */
 
+import { listSome } from '../../base/text/list-some.js'
 import { compareVersions, releaseVersion } from '../../base/version.js'
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
@@ -21,13 +22,7 @@ import {
 import { findLevel, isBelowMinimum, softwareOf } from '../../model/level.js'
 import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles, engineDriverOf } from '../../model/nodes/driver-status.js'
-import {
-  formatRoundedDuration,
-  type HostMeasure,
-  hostMeasures,
-  listOf,
-  reachesThreshold,
-} from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration, type HostMeasure, hostMeasures, reachesThreshold } from '../../model/nodes/host-measures.js'
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { hasNodeReason, nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
@@ -295,7 +290,7 @@ export function findUnchecked(
     const names = lacking.flatMap(({ name, state, stateAtMs }) =>
       state === 'ready' && nowMs - stateAtMs >= firstReportMs ? name : [],
     )
-    return names.length === 0 ? [] : [`the ${what} of ${listOf(names.sort())}`]
+    return names.length === 0 ? [] : [`the ${what} of ${listSome(names.sort())}`]
   }
   const [unmeasured, unlisted] = [nodes.filter(({ id }) => !load(id)), nodes.filter(({ id }) => !load(id)?.closedPorts)]
   return [...line('disk, clock and certificate', unmeasured), ...line('ports', unlisted), ...line('requests', uncounted)]
@@ -321,7 +316,7 @@ export function findReleases({ view }: ProblemContext): readonly FoundProblem[] 
   const common = { id: 'releases', kind: 'releases', severity: 'warning' } as const
   if (byVersion.size > 1) {
     const oldestFirst = [...byVersion].sort(([a], [b]) => compareVersions(a, b))
-    const detail = joinNonEmpty(...oldestFirst.map(([version, names]) => `${version} on ${listOf(names.sort())}`))
+    const detail = joinNonEmpty(...oldestFirst.map(([version, names]) => `${version} on ${listSome(names.sort())}`))
     return [
       { ...common, title: 'The nodes run different releases', detail, remedy: 'upgrade the older ones too, managers first' },
     ]

@@ -1,5 +1,6 @@
 /** Reports services with a high rate of failed requests, as counted by the proxies, as problems in `skein status`. Pure. */
 
+import { listSome } from '../../base/text/list-some.js'
 import { type FoundProblem, nodeProblemId, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import {
   closedBecause,
@@ -10,7 +11,7 @@ import {
   unknownBecause,
   unknownMsMax,
 } from '../../control/manager/problem-outcome.js'
-import { formatRoundedDuration, listOf } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
@@ -52,7 +53,7 @@ export function errorRateProblem(
     id: `route/${id}`,
     kind: 'route',
     severity: share >= shareOfErrors.critical ? 'critical' : 'warning',
-    title: `${qualifiedName(service, spec.name)} responds with errors${hosts.length === 0 ? '' : ` at ${listOf(hosts)}`}`,
+    title: `${qualifiedName(service, spec.name)} responds with errors${hosts.length === 0 ? '' : ` at ${listSome(hosts)}`}`,
     detail: `${numbers} ${hosts.length === 0 ? 'failed' : 'got a status of 500 or above, or no response'}`,
     remedy: `read its output with skein service logs ${spec.name}; skein why URL checks each step to a task`,
     scope: namespaceOf(service),

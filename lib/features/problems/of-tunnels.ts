@@ -3,6 +3,7 @@
  * those on other nodes through these tunnels. Pure.
  */
 
+import { listSome } from '../../base/text/list-some.js'
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import {
   closedBecause,
@@ -12,7 +13,6 @@ import {
   recovered,
   unknownBecause,
 } from '../../control/manager/problem-outcome.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { isInUse } from '../../model/routed/allocate.js'
 import { mtuOf } from '../../model/routed/network.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
@@ -34,7 +34,7 @@ export function findBrokenTunnels({ view }: ProblemContext): readonly FoundProbl
     severity: 'critical',
     outage: true,
     title: `Containers on ${nodes[0].name} and ${nodes[1].name} cannot reach each other`,
-    detail: `${why}; this affects ${listOf(networks)}`,
+    detail: `${why}; this affects ${listSome(networks)}`,
     remedy,
     node: nodes[0].id,
   }))

@@ -1,7 +1,7 @@
 /** Reports a problem in `skein status` when the managers disagree on their votes, or two vote where three could. Pure. */
 
+import { listSome } from '../../base/text/list-some.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { isRetiredManager, mostConservative, type VotingRule } from '../../model/nodes/voting.js'
 
 export function findVotingConflict({ view, voterIds = [] }: ProblemContext): readonly FoundProblem[] {
@@ -11,7 +11,7 @@ export function findVotingConflict({ view, voterIds = [] }: ProblemContext): rea
     if (rule !== undefined) names.set(rule, [...(names.get(rule) ?? []), node.name])
   }
   if (names.size < 2) return []
-  const values = [...names].map(([rule, its]) => `${rule} on ${listOf(its.sort())}`)
+  const values = [...names].map(([rule, its]) => `${rule} on ${listSome(its.sort())}`)
   return [
     {
       id: 'voting',

@@ -3,8 +3,9 @@
  * in order, and those added meanwhile are batched into the next. Consecutive additions also share one Raft command where they
  * can; if it is rejected, each is retried alone.
  */
+
 import { whenAborted } from '../../base/async/abort.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { JobGraph } from '../../model/apps/job-flow.js'
 import type { NewJob, QueueJobState } from '../../model/apps/queue.js'
@@ -165,7 +166,7 @@ export class JobAdder {
 
   #abortedError({ signal }: CallHead): SkeinError {
     const cause: unknown = signal?.reason
-    return new SkeinError('ERR_SKEIN_ABORTED', `queue ${this.#queue}: add: aborted`, { what: 'queues.add' }, { cause })
+    return abortedError('queues.add', `queue ${this.#queue}: add: aborted`, cause)
   }
 }
 

@@ -7,7 +7,7 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import type { Clock } from '../../base/clock.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, messageOf, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
 import { commitBytesMax, isStep, isSuccess, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
@@ -368,4 +368,4 @@ export function newScope(): AsyncResource {
   return new AsyncResource('skein.job')
 }
 
-const attemptOver = new SkeinError('ERR_SKEIN_ABORTED', 'the handler has returned, so its attempt is over', { what: 'job' })
+const attemptOver = abortedError('job', 'the handler has returned, so its attempt is over')

@@ -4,7 +4,7 @@
  */
 
 import { whenAborted } from '../../base/async/abort.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, SkeinError } from '../../base/errors.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import type { JobEnding } from '../../protocol/contract/apps/job-flows.js'
 import { awaitedIdsMax } from '../../protocol/contract/apps/queues.js'
@@ -54,8 +54,7 @@ export class JobResults {
         this.#end(wait)
         reject(error)
       }
-      const aborted = () =>
-        new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: 'result' }, { cause: signal?.reason })
+      const aborted = () => abortedError('result', `${label}: aborted`, signal?.reason)
       const late = () =>
         new SkeinError('ERR_SKEIN_TIMEOUT', `${label}: not finished within ${timeoutMs} ms`, { what: 'result', timeoutMs })
       undo.push(whenAborted(signal, () => giveUp(aborted())))

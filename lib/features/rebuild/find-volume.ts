@@ -1,9 +1,9 @@
 /** Finds a volume in the manifest of an off-site backup by the name that a user gives. Pure. */
 
 import { SkeinError } from '../../base/errors.js'
+import { listSome } from '../../base/text/list-some.js'
 import { slotVolumeOf, withoutEngineName } from '../../model/data/slot-volume.js'
 import { matchesSourceName, namedSourceOf, sourceOf } from '../../model/data/volume.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { type BackupManifest, labelOf, type ManifestVolume } from '../backup/off-site/manifest.js'
 import { importedAs } from './open-source.js'
@@ -19,7 +19,7 @@ export function findSavedVolume(
   // Replicas that share a directory on one node have one archive, so there is nothing to choose.
   const [volume, ...others] = named.filter(({ heldBy }) => !named.some(({ binding }) => binding === heldBy))
   if (volume === undefined) {
-    const available = listOf(own.map((each) => each.name)) || 'none'
+    const available = listSome(own.map((each) => each.name)) || 'none'
     const label = labelOf({ ...inNamespace(namespace), name })
     const reason = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
     const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${reason ?? `it has ${available}`}. \`skein backups ls\` lists the other backups`
@@ -27,7 +27,7 @@ export function findSavedVolume(
   }
   if (others.length > 0) {
     const candidates = [volume, ...others].map((each) => each.name)
-    const message = `the backup ${run} has ${name} for several slots; name one of ${listOf(candidates)}`
+    const message = `the backup ${run} has ${name} for several slots; name one of ${listSome(candidates)}`
     throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: name, candidates })
   }
   return [volume, volumes.find(({ binding }) => binding === volume.heldBy) ?? volume]

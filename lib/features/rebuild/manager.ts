@@ -3,6 +3,7 @@
  * services). It plans which node receives each volume. A lost binding is the record of a volume whose data has not been restored
  * yet.
  */
+import { listSome } from '../../base/text/list-some.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { managerFeature } from '../../control/manager/feature.js'
@@ -12,7 +13,6 @@ import { recovered } from '../../control/manager/problem-outcome.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { oldNodeOf } from '../../model/data/rebuild.js'
 import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import type { rebuildMethods } from '../../protocol/contract/data/rebuild.js'
 import { findService } from '../../protocol/store/index.js'
 import { namespaceView } from '../../protocol/store/namespace-view.js'
@@ -81,7 +81,7 @@ function* findRebuild({ view }: ProblemContext): Generator<FoundProblem> {
       kind: 'volume',
       severity: isAwaited ? 'critical' : 'warning',
       outage: isAwaited,
-      title: `Data has not been restored yet from the backup: ${listOf([...new Set(lost)])}`,
+      title: `Data has not been restored yet from the backup: ${listSome([...new Set(lost)])}`,
       detail: isAwaited ? 'tasks that mount this data wait' : 'it belonged to removed slots, and new backups do not include it',
       remedy: 'the command with --restore says why; if it has exited, repeat it',
     }

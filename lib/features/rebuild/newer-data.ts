@@ -4,8 +4,8 @@
  */
 
 import { isOneOf } from '../../base/errors.js'
+import { listSome } from '../../base/text/list-some.js'
 import { ageText } from '../../model/data/transfer.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { type BackupManifest, labelOf } from '../backup/off-site/manifest.js'
 import { type OpenedBackup, openRun } from '../backup/off-site/read-run.js'
 import type { ObjectStore } from '../backup/off-site/target.js'
@@ -40,6 +40,6 @@ export function newerDataWarnings(
     for (const label of labels) named.add(label)
     if (labels.length === 0) return []
     const age = ageText(startedAtMs - restored.startedAtMs)
-    return `the backup ${run} lacks only ${listOf(missing.map(labelOf))}, and has data that is ${age} newer for ${labels.join(', ')}; rebuild with --run ${run}, or afterwards run \`skein volume restore NAME --from URL --run ${run} --force\` in each volume's namespace`
+    return `the backup ${run} lacks only ${listSome(missing.map(labelOf))}, and has data that is ${age} newer for ${labels.join(', ')}; rebuild with --run ${run}, or afterwards run \`skein volume restore NAME --from URL --run ${run} --force\` in each volume's namespace`
   })
 }

@@ -4,12 +4,12 @@
  */
 
 import { SkeinError } from '../../base/errors.js'
+import { listSome } from '../../base/text/list-some.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { volumeNameForm } from '../../model/data/mount.js'
 import { matchesSourceName, unscopedData } from '../../model/data/volume.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption, listenerOf } from '../../model/options.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { sharedOptions } from '../../protocol/contract/call-options.js'
@@ -72,7 +72,7 @@ export async function restoreVolume(
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
   for (const text of [...skippedBackupWarnings(run), ...holder.omissions]) warn(text)
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
-  if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
+  if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listSome(lacking)}`)
   const isOfItsStack = (each: SavedFiles): boolean =>
     namespaceOf(each) === namespace && each.services.some((own) => volume.services.includes(own))
   if (newName === undefined) await restoreAwaited(deps, run, isOfItsStack, { ...o, ...listenerOf(o), signal })

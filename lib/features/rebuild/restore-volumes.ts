@@ -6,11 +6,11 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import { listSome } from '../../base/text/list-some.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type ClientDeps, checkLongDeadline } from '../../control/client/calls.js'
 import { rejectNonBooleans, Workflow } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption, listenerOf, rejectUnknownOptions } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type {
@@ -221,6 +221,6 @@ function keyOf(volume: Pick<VolumePlacement, 'name' | 'namespace'>): string {
 
 function notRestoredError(volumes: readonly VolumePlacement[], failures: ReadonlyMap<string, Failure>): Error {
   const [failure] = volumes.flatMap((each) => failures.get(keyOf(each)) ?? [])
-  const message = `not restored: ${listOf(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; fix the cause, and repeat the command`
+  const message = `not restored: ${listSome(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; fix the cause, and repeat the command`
   return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebuild', reason: 'transfer-failed' })
 }

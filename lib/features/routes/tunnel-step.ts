@@ -1,8 +1,8 @@
 /** The step of `skein why URL` that tests the tunnels from the nodes that receive a request to the nodes that run its tasks. */
 
+import { listSome } from '../../base/text/list-some.js'
 import type { NodeProxies, NodeProxyResponse } from '../../control/manager/proxies.js'
 import { dialRemedy } from '../../model/nodes/dials.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
 import { isLagging, type LoadSignals, overloadRemedy } from '../../model/nodes/overload.js'
 import type { TaskPort } from '../../model/traffic/port.js'
@@ -38,7 +38,7 @@ export async function tunnelSteps(
   const failed = probes.filter(({ problem, isUnknown }) => problem !== undefined && !isUnknown)
   const named = failed.length > 0 ? failed : probes.filter(({ isUnknown }) => isUnknown)
   if (named.length === 0) return []
-  const message = `${listOf(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
+  const message = `${listSome(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
   if (failed.length === 0) return [{ step: 'tunnel', state: 'warning', unknown: true, text: `not checked ${message}` }]
   const ends = failed.flatMap(({ node, to }) => [node, to]).map(({ id, name }) => ({ name, load: load(id) }))
   const blocked = failed.filter(({ node, to }) => !isLagging(load(node.id)) && !isLagging(load(to.id)))

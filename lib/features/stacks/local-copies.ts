@@ -5,9 +5,9 @@
  */
 
 import { existsSync } from 'node:fs'
+import { listSome } from '../../base/text/list-some.js'
 import type { Workflow } from '../../control/client/workflow.js'
 import { isWithin } from '../../model/data/transfer.js'
-import { listOf } from '../../model/nodes/host-measures.js'
 import { modeLabels } from '../../model/stacks/stack-mode.js'
 import { stackConstraintOf } from '../../model/stacks/stack-node.js'
 import type { Service } from '../../protocol/contract/service-state.js'
@@ -26,6 +26,6 @@ export async function warnOfLocalCopies(flow: Workflow, stack: string, services:
   if (stackHost === undefined || stackHost.isCaller) return
   flow.warn(
     'files',
-    `${stack} mounts ${listOf([...new Set(paths)])} on ${stackHost.name}, so edits on this machine have no effect; edit the files there`,
+    `${stack} mounts ${listSome([...new Set(paths)])} on ${stackHost.name}, so edits on this machine have no effect; edit the files there`,
   )
 }

@@ -3,6 +3,7 @@
  * calls a `copy`. Finders raise the alerts, and endings decide how an alert that is no longer found was resolved.
  */
 
+import { listSome } from '../../base/text/list-some.js'
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
 import type { WorkProgress } from '../../control/manager/work-progress.js'
@@ -13,7 +14,7 @@ import { snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
 import { describeData, shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
-import { formatRoundedDuration, listOf } from '../../model/nodes/host-measures.js'
+import { formatRoundedDuration } from '../../model/nodes/host-measures.js'
 import { describeTransferReason, isPlannedWait } from '../../model/reasons/transfer.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfCopy } from '../../protocol/store/resources/transfer/queries.js'
@@ -82,7 +83,7 @@ export function* findStuckTransfers({ view, nowMs }: ProblemContext, passes: Wor
       severity: 'warning',
       title: `The ${kind} of the ${dataOf(transfer)} to ${to.nodeName} makes no progress`,
       detail: `nothing was copied for ${formatRoundedDuration(forMs)}`,
-      remedy: `check the storage and kernel log (dmesg) of ${listOf([...new Set(ends.map(({ nodeName }) => nodeName))])}; see skein volume transfers`,
+      remedy: `check the storage and kernel log (dmesg) of ${listSome([...new Set(ends.map(({ nodeName }) => nodeName))])}; see skein volume transfers`,
       scope: namespaceOf(transfer),
       sinceMs: nowMs - forMs,
       causes: ends.map(({ node }) => nodeProblemId(node)),
@@ -209,7 +210,7 @@ function* findUnreachableSnapshots({ view }: ProblemContext): Generator<FoundPro
       kind: 'copies',
       severity: 'warning',
       title: `No snapshot of the ${describeData(name)} can be reached`,
-      detail: `the snapshots are on ${listOf([...new Set(copies.map(({ nodeName }) => nodeName))])}`,
+      detail: `the snapshots are on ${listSome([...new Set(copies.map(({ nodeName }) => nodeName))])}`,
       remedy: `run skein volume snapshot create ${shellName(name)}`,
       scope,
       causes: holders.flatMap((node) => (node === undefined ? [] : nodeProblemId(node.id))),

@@ -2,10 +2,11 @@
  * The client side of exporting a volume to a tar archive, and importing one. Both can resume, and skip the data that the other
  * side already has. Loaded on first use.
  */
+
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { rename } from '../../base/storage/busy-files.js'
 import { notifyListener } from '../../base/user-code.js'
 import type { ClientCalls } from '../../control/client/calls.js'
@@ -58,7 +59,7 @@ export function archivesOver(
         else yield change
       }
     } catch (cause) {
-      if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the export was aborted', { what: 'export' }, { cause })
+      if (signal?.aborted) throw abortedError('export', 'the export was aborted', cause)
       if (cause instanceof SkeinError) throw cause
       throw new SkeinError(
         'ERR_SKEIN_PRECONDITION',

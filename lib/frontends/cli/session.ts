@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { timerMaxMs } from '../../base/clock.js'
-import { codeOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, codeOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pathArgument } from '../../base/text/command-text.js'
 import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -86,9 +86,7 @@ export class CliSession implements AsyncDisposable {
       )
     this.#cancelTimer =
       timeoutMs === undefined ? () => undefined : deps.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)
-    this.#forgetSignals = deps.onSignal((signal) =>
-      this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', `interrupted by ${signal}`, { what: 'command' })),
-    )
+    this.#forgetSignals = deps.onSignal((signal) => this.#stopping.abort(abortedError('command', `interrupted by ${signal}`)))
   }
 
   /** Aborted, with the error to report as its reason, by Ctrl-C or past the time limit. */

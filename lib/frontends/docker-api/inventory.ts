@@ -2,8 +2,9 @@
  * The Docker API's read-only `/images/json` and `/volumes` routes. If the server's access key may not list images or volumes,
  * they return those named in service specs.
  */
-import { createHash } from 'node:crypto'
+
 import { isSkeinError } from '../../base/errors.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { isPath } from '../../model/data/volume.js'
 import { hasTemplate } from '../../model/tasks/task-templates.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -48,7 +49,7 @@ async function imagesOf(deps: DockerApiDeps, call: Call) {
     if (task.image === undefined || own.some((image) => image.services.includes(service))) return []
     const [name = '', digest = Object.values(task.localImage?.ids ?? {}).find(Boolean)] = task.image.split('@')
     // Clients need an id, also for a tag that is not resolved yet.
-    return { name, digest: digest ?? `sha256:${createHash('sha256').update(name).digest('hex')}`, sizeBytes: 0, updatedAt: at }
+    return { name, digest: digest ?? `sha256:${sha256Hex(name)}`, sizeBytes: 0, updatedAt: at }
   })
   const byId = new Map<string, { readonly tags: Set<string>; readonly sizeBytes: number; readonly at: Date }>()
   for (const { name, digest, sizeBytes, updatedAt: at } of [...own, ...pulled]) {

@@ -4,9 +4,9 @@
  */
 
 import { isUtf8 } from 'node:buffer'
-import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
 import { commandText } from '../../base/text/command-text.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import type { PayloadKind } from '../../model/data/payload.js'
 import type { PayloadLocation } from '../../runtime/drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
@@ -181,7 +181,7 @@ export class PayloadExporter {
 }
 
 export function digestOf(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16)
+  return sha256Hex(JSON.stringify(value)).slice(0, 16)
 }
 
 export function keyOf(name: string): string {

@@ -1,10 +1,11 @@
 /** Packages the running installation of skein and its npm dependencies as a tarball, for upload to a server. */
-import { createHash } from 'node:crypto'
+
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, posix } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { SkeinError } from '../../base/errors.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
 
 export interface Tarball {
@@ -55,7 +56,7 @@ function pack(root: string, parts: readonly string[]): Tarball {
   })
   const tar = Buffer.concat([...blocks, archiveEnd])
   let archive: Uint8Array | undefined
-  const name = `${manifestOf(root).version}-${createHash('sha256').update(tar).digest('hex').slice(0, 10)}`
+  const name = `${manifestOf(root).version}-${sha256Hex(tar).slice(0, 10)}`
   return { name, archive: () => (archive ??= gzipSync(tar)) }
 }
 

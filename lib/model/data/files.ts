@@ -2,7 +2,7 @@
  * Limits and names for the files that a client uploads with a service, either as a mount or as the code of a process. For a
  * writable mount, the node keeps a "copy" of the files in a Docker volume, which tasks may change.
  */
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../base/values/sha256.js'
 import type { TaskTemplate } from '../spec/service.js'
 import { type Scoped, scopeOf } from '../tenants/scope.js'
 import { blobDigestForm } from './blob.js'
@@ -86,7 +86,7 @@ export function isCopyPath(path: string): boolean {
 /** The name of the Docker volume that holds a copy, or a read-only version. It begins with the prefix of the owner's namespace. */
 export function filesVolumeOf(owner: Scoped, path: string): string {
   const slug = path.slice(copiesRoot.length).replace(/\W+/g, '_').slice(0, 48)
-  return `${scopeOf(owner)}skein-files-${slug}-${createHash('sha256').update(path).digest('hex').slice(0, 32)}`
+  return `${scopeOf(owner)}skein-files-${slug}-${sha256Hex(path).slice(0, 32)}`
 }
 
 export function isFilesVolume(name: string): boolean {

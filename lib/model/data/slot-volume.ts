@@ -6,8 +6,8 @@
  * restored.
  */
 
-import { createHash } from 'node:crypto'
 import { dayMs } from '../../base/clock.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { type Scoped, scopeOf } from '../tenants/scope.js'
 
 export const slotVolumeKinds = ['image', 'anonymous', 'compose-anonymous'] as const
@@ -128,7 +128,7 @@ export function retiredIdOf(node: string, volume: string): string {
 }
 
 export function digestOf(text: string, chars: number): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, chars)
+  return sha256Hex(text).slice(0, chars)
 }
 
 /** A replacer for `JSON.stringify`. A spec that was read from a snapshot may have its keys in another order. */

@@ -2,8 +2,9 @@
  * Evaluates connectivity tests between nodes. A dial is one node's attempt to open a new connection to another. The results show
  * which pairs are partitioned, how many manager failures the cluster tolerates, and which workers depend on one manager.
  */
+
 import { isLoopbackAddress } from '../../base/host-port.js'
-import { listOf } from './host-measures.js'
+import { listSome } from '../../base/text/list-some.js'
 import type { Node } from './node.js'
 
 /** The result of one node's attempt to open a new link to another. Nodes are named by id. */
@@ -86,11 +87,11 @@ export function dependentWorkers(
 }
 
 export function describeCut(cut: readonly NodePair[], nameOf: (node: string) => string): string {
-  return `${listOf(cut.map((pair) => pair.map(nameOf).sort().join(' and ')).sort())} cannot dial each other`
+  return `${listSome(cut.map((pair) => pair.map(nameOf).sort().join(' and ')).sort())} cannot dial each other`
 }
 
 export function portsOf(nodes: readonly { readonly address: string }[]): string {
-  return listOf([...new Set(nodes.map(({ address }) => address.slice(address.lastIndexOf(':') + 1)))])
+  return listSome([...new Set(nodes.map(({ address }) => address.slice(address.lastIndexOf(':') + 1)))])
 }
 
 /** Also names the option with which a worker needs no open port. */
@@ -101,10 +102,10 @@ export function closedPortRemedy(nodes: readonly Pick<Node, 'name' | 'address' |
 export function dialRemedy(nodes: readonly Pick<Node, 'name' | 'address'>[]): string {
   const local = nodes.filter(({ address }) => isLoopbackAddress(address)).map(({ name }) => name)
   const others = nodes.filter(({ address }) => !isLoopbackAddress(address))
-  const listen = `on ${listOf(local)}, set --listen (listen in code) to an address that other hosts can reach, instead of loopback`
+  const listen = `on ${listSome(local)}, set --listen (listen in code) to an address that other hosts can reach, instead of loopback`
   return [...(local.length > 0 ? [listen] : []), ...(others.length > 0 ? [openPortRemedy(others)] : [])].join('; ')
 }
 
 function openPortRemedy(nodes: readonly Pick<Node, 'name' | 'address'>[]): string {
-  return `open port ${portsOf(nodes)} for TCP and UDP on ${listOf(nodes.map(({ name }) => name))}, or correct --listen and --advertise there`
+  return `open port ${portsOf(nodes)} for TCP and UDP on ${listSome(nodes.map(({ name }) => name))}, or correct --listen and --advertise there`
 }

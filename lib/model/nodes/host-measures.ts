@@ -104,14 +104,6 @@ export function reachesThreshold({ badness, limits }: HostMeasure, value: number
   return badness === 'high' ? value >= limits[limit] : value <= limits[limit]
 }
 
-/** The most nodes named in one line, so that it stays readable with hundreds of nodes. */
-const namedMax = 5
-
-export function listOf(texts: readonly string[]): string {
-  const more = texts.length - namedMax
-  return `${texts.slice(0, namedMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
-}
-
 /** Formats a duration, rounded to one unit. */
 export function formatRoundedDuration(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`

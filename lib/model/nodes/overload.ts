@@ -3,7 +3,8 @@
  * network on that event loop, so while it lags, slow syncs and timeouts say nothing about either. Pure.
  */
 
-import { formatRoundedDuration, hostThresholds, listOf } from './host-measures.js'
+import { listSome } from '../../base/text/list-some.js'
+import { formatRoundedDuration, hostThresholds } from './host-measures.js'
 
 /** One Raft tick by default. A call needs several turns of the event loop, and waits this long for each. */
 export const lagLimitMs = 100
@@ -44,7 +45,7 @@ export function overloadRemedy(nodes: readonly LoadedNode[]): string | undefined
   const names = new Set(nodes.filter(({ load }) => isLagging(load)).map(({ name }) => name))
   return names.size === 0
     ? undefined
-    : `event loop lag can cause this, so reduce the CPU load on ${listOf([...names])} and check again`
+    : `event loop lag can cause this, so reduce the CPU load on ${listSome([...names])} and check again`
 }
 
 /** Advises on each node separately, so that one node's lag does not hide another's closed port or slow disk. */

@@ -1,6 +1,7 @@
 /** Evaluates whether a node's disk has stopped taking writes, for the quorum, the planners and `doctor`. Pure. */
 
-import { listOf, stalledAfterMs } from './host-measures.js'
+import { listSome } from '../../base/text/list-some.js'
+import { stalledAfterMs } from './host-measures.js'
 
 /** True if a pending disk write has waited (`writeAgeMs`) for too long. */
 export function isStalled(load: { readonly writeAgeMs?: number } | undefined): boolean {
@@ -16,7 +17,7 @@ export function wasLastStalled(
 }
 
 export function describeStall(names: readonly string[]): string {
-  return names.length === 1 ? `the disk of ${names[0]} takes no writes` : `the disks of ${listOf(names)} take no writes`
+  return names.length === 1 ? `the disk of ${names[0]} takes no writes` : `the disks of ${listSome(names)} take no writes`
 }
 
 export const stalledDiskRemedy = "check that host's storage and kernel log (dmesg); if the disk does not recover, reboot the host"

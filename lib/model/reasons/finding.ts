@@ -1,6 +1,6 @@
 /** The reason codes of the findings of `skein doctor`, the cluster health check, and the message for each. */
 
-import { listOf } from '../nodes/host-measures.js'
+import { listSome } from '../../base/text/list-some.js'
 import { describeStall } from '../nodes/stalled-disk.js'
 import type { HostReason } from './host.js'
 
@@ -77,48 +77,48 @@ export function describeFindingReason(reason: FindingReason): string {
     case 'nodes-not-registered':
       return `${nodesAre(reason.nodes)} yet to register`
     case 'nodes-unmeasured':
-      return `not known of ${listOf(reason.nodes)}`
+      return `not known of ${listSome(reason.nodes)}`
     case 'dials-untried':
-      return `not every connection was tested for ${listOf(reason.nodes)}`
+      return `not every connection was tested for ${listSome(reason.nodes)}`
     case 'renewal-pending':
-      return `${listOf(reason.nodes)} must renew for a new root`
+      return `${listSome(reason.nodes)} must renew for a new root`
     case 'certificates-expired':
-      return `the certificate has expired on ${listOf(reason.nodes)}`
+      return `the certificate has expired on ${listSome(reason.nodes)}`
     case 'clocks-uncompared':
-      return `not compared yet with ${listOf(reason.nodes)}`
+      return `not compared yet with ${listSome(reason.nodes)}`
     case 'datagrams-blocked':
-      return `blocked at ${listOf(reason.nodes)}`
+      return `blocked at ${listSome(reason.nodes)}`
     case 'disks-stalled':
       return describeStall(reason.nodes)
     case 'no-manager-reachable':
-      return `${listOf(reason.nodes)} cannot open a new connection to any manager`
+      return `${listSome(reason.nodes)} cannot open a new connection to any manager`
     case 'single-manager-reachable':
-      return `${listOf(reason.nodes)} cannot connect to any manager except ${reason.manager}`
+      return `${listSome(reason.nodes)} cannot connect to any manager except ${reason.manager}`
     case 'nodes-unreachable':
     case 'limit-exceeded':
     case 'runtime-end-of-life':
     case 'mtu-too-large':
     case 'no-live-restore':
     case 'route-certificates':
-      return listOf(reason.details)
+      return listSome(reason.details)
     case 'managers-partitioned':
     case 'schedule-missed':
     case 'backup-cost':
     case 'problem-listed':
       return reason.text
     case 'mixed-releases':
-      return reason.releases.map(({ version, nodes }) => `${version} on ${listOf(nodes)}`).join(', ')
+      return reason.releases.map(({ version, nodes }) => `${version} on ${listSome(nodes)}`).join(', ')
     case 'level-held':
       // An operator keeps the cluster on an older feature set, so that a downgrade stays possible.
       return `feature level ${reason.level} is held`
     case 'host-problem':
-      return `on ${listOf(reason.nodes)}, ${reason.text}`
+      return `on ${listSome(reason.nodes)}, ${reason.text}`
     case 'tasks-missing':
       return `${reason.service} runs ${reason.running} of ${reason.desired}`
     case 'more-tasks-missing':
-      return `${listOf(reason.services)} also lack tasks`
+      return `${listSome(reason.services)} also lack tasks`
     case 'more-problems-listed':
-      return `there are more problems with ${listOf(reason.services)}`
+      return `there are more problems with ${listSome(reason.services)}`
     case 'tasks-not-ready':
       return `${reason.service} has ${reason.ready} of ${reason.running} tasks ready`
     case 'no-replica':
@@ -139,9 +139,9 @@ export function describeQuorum({ reachable, voters, needed }: Record<'reachable'
 }
 
 function nodesAre(nodes: readonly string[]): string {
-  return `${listOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'}`
+  return `${listSome(nodes)} ${nodes.length === 1 ? 'is' : 'are'}`
 }
 
 function partialList({ names, more }: { readonly names: readonly string[]; readonly more: number }): string {
-  return `${names.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  return listSome(names, { max: names.length, total: names.length + more })
 }

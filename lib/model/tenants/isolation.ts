@@ -4,6 +4,7 @@
  */
 
 import { SkeinError } from '../../base/errors.js'
+import { listSome } from '../../base/text/list-some.js'
 import { driverOf } from '../nodes/driver-abilities.js'
 import { preDeployLabels } from '../spec/one-off.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
@@ -183,5 +184,5 @@ function grantHint(namespace: string, flag: string): string {
 }
 
 function listed(items: readonly string[]): string {
-  return items.length === 0 ? 'none' : items.slice(0, 5).join(', ') + (items.length > 5 ? ` and ${items.length - 5} more` : '')
+  return items.length === 0 ? 'none' : listSome(items)
 }

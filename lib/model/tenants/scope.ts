@@ -2,7 +2,7 @@
  * The names of a namespace's objects in a container engine. Each begins with the namespace's scope, `skein-ns.NAME.ID.`. The id
  * keeps a later namespace of the same name away from what an earlier one left on a node. The scope of `default` is empty. Pure.
  */
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { canonicalImage, readImage } from '../data/image.js'
 import type { InNamespace } from './namespace.js'
 
@@ -49,7 +49,7 @@ export function scopedImage({ namespace, namespaceId }: Scoped, name: string): s
   const reference = name.startsWith('sha256:') ? undefined : readImage(name)
   const spelling = reference === undefined ? name : canonicalImage(reference)
   const slug = reference?.repository.replace(/.*\/|[^a-z0-9]/g, '').slice(0, 40) || 'id'
-  return `${imageHost}${namespace}/${slug}:${createHash('sha256').update(`${namespaceId} ${spelling}`).digest('hex').slice(0, 32)}`
+  return `${imageHost}${namespace}/${slug}:${sha256Hex(`${namespaceId} ${spelling}`).slice(0, 32)}`
 }
 
 export function isScopedImage(name: string): boolean {

@@ -1,6 +1,6 @@
 /** HTTP routes: which requests go to which service. Pure. */
 
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../base/values/sha256.js'
 import type { RouteOptions } from './route-options.js'
 
 export const hostForm = /^(?=.{1,253}$)(?:\*|[-\w]{1,63})(?:\.[-\w]{1,63})*$/
@@ -169,7 +169,7 @@ export function secretsOfCertificate(tls: Route['tls']): readonly string[] {
 
 /** The name of the secret that holds a host's ACME certificate, or the account key for a directory. */
 export function acmeSecretName(subject: string): string {
-  const digest = createHash('sha256').update(subject).digest('hex').slice(0, 12)
+  const digest = sha256Hex(subject).slice(0, 12)
   return `acme-${subject.replace(/[^a-z0-9]+/g, '-').slice(0, 40)}-${digest}`
 }
 

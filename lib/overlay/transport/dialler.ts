@@ -2,8 +2,9 @@
  * Opens outgoing links, the authenticated connections to other peers. One deadline covers connecting and the handshake, and a
  * connection is destroyed if its attempt times out or is aborted, so that an unresponsive node leaks no sockets.
  */
+
 import { abortable } from '../../base/async/abort.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../base/errors.js'
 import type { LinkPurpose } from './handshake.js'
 import { hasStalledAfterConnect, stallTolerantTimeout } from './lateness.js'
 import type { Link, LinkHost } from './link.js'
@@ -95,5 +96,5 @@ function noResponseError(address: string, timeoutMs: number, more = ''): SkeinEr
 }
 
 function abortedDial(address: string, signal: AbortSignal | undefined): SkeinError {
-  return new SkeinError('ERR_SKEIN_ABORTED', `dial ${address}: aborted`, { what: 'dial' }, { cause: signal?.reason })
+  return abortedError('dial', `dial ${address}: aborted`, signal?.reason)
 }

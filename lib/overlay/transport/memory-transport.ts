@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
 import { queueMicrotask } from '../../base/timers.js'
 import { bindingBytes, type Credentials } from '../../protocol/security/index.js'
@@ -113,7 +113,7 @@ export class MemoryNetwork {
     return new Promise((resolve, reject) => {
       const abort = (): void => {
         this.#dials.delete(pending)
-        reject(new SkeinError('ERR_SKEIN_ABORTED', `dial ${address}: aborted`, { what: 'dial' }, { cause: signal.reason }))
+        reject(abortedError('dial', `dial ${address}: aborted`, signal.reason))
       }
       const pending: PendingDial = {
         from,

@@ -4,9 +4,10 @@
  * lanes, each with its own concurrency limit; an app's ordinary calls use `other`. Control methods are those behind the public
  * API. The "values" of a message are its decoded MessagePack items, whose number is limited to bound time and memory.
  */
+
 import { SkeinBug, unreachable } from '../../base/assert.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, SkeinError } from '../../base/errors.js'
 import { badMessage, countValues } from '../../base/wire/index.js'
 import { isControl, laneOf, linkMethods } from '../../protocol/contract/authorize.js'
 import type { CallLane } from '../../protocol/contract/call.js'
@@ -262,7 +263,7 @@ export class Rpc {
         break
       }
       case 'cancel':
-        this.#drop(id, new SkeinError('ERR_SKEIN_ABORTED', 'the caller gave up', { what: 'call' }))
+        this.#drop(id, abortedError('call', 'the caller gave up'))
         break
       case 'item': {
         // Uploads must come in bounded chunks. Items of a stream that we requested may be larger.
@@ -451,7 +452,7 @@ export class Rpc {
       if (error instanceof SkeinBug) this.#deps.fault(error)
     } finally {
       if (this.#incoming.get(id) === call) this.#release(id, call)
-      call.inlet?.fail(new SkeinError('ERR_SKEIN_ABORTED', `${method} is over`, { what: method }))
+      call.inlet?.fail(abortedError(method, `${method} is over`))
     }
   }
 
@@ -551,7 +552,7 @@ function isAsyncIterable(value: unknown): value is AsyncIterable<unknown> {
 }
 
 function readerLeft(method: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_ABORTED', `${method}: its reader left`, { what: method })
+  return abortedError(method, `${method}: its reader left`)
 }
 
 function unknownMethod(method: string): SkeinError {
@@ -569,5 +570,5 @@ function wrongMode(method: string, message: string): SkeinError {
 }
 
 function abortedCall(method: string, signal: AbortSignal | undefined): SkeinError {
-  return new SkeinError('ERR_SKEIN_ABORTED', `${method}: aborted`, { what: method }, { cause: signal?.reason })
+  return abortedError(method, `${method}: aborted`, signal?.reason)
 }

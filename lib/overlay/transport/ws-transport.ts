@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect, TLSSocket } from 'node:tls'
 import { WebSocket, WebSocketServer } from 'ws'
 import type { Clock } from '../../base/clock.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { abortedError, messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
 import { checkWildcardBind } from '../../base/net/wildcard-bind.js'
 import { frameMaxBytes } from '../../base/wire/index.js'
@@ -285,7 +285,7 @@ function isUnknownNameAlert(error: Error): boolean {
 }
 
 function aborted(address: string, signal: AbortSignal): SkeinError {
-  return new SkeinError('ERR_SKEIN_ABORTED', `dial ${address}: aborted`, { what: 'dial' }, { cause: signal.reason })
+  return abortedError('dial', `dial ${address}: aborted`, signal.reason)
 }
 
 function listenError(address: string, cause: NodeJS.ErrnoException): SkeinError {

@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import { backoffMs } from '../../base/backoff.js'
 import { type Clock, dayMs } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import { type Random, randomBelow } from '../../base/random.js'
@@ -156,7 +156,7 @@ export class Bootstrap {
    */
   async hold(): Promise<BootstrapEnd> {
     const { signal, clock, random } = this.#deps
-    const onAbort = (): void => this.#end.reject(new SkeinError('ERR_SKEIN_ABORTED', 'founding: aborted', { what: 'founding' }))
+    const onAbort = (): void => this.#end.reject(abortedError('founding', 'founding: aborted'))
     signal.addEventListener('abort', onAbort, { once: true })
     if (signal.aborted) onAbort()
     const end = this.#end.promise.finally(() => {

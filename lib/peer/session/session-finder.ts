@@ -2,11 +2,12 @@
  * Runs on every node, and connects its agent to the leader. The agent runs the node's tasks. Its session is the registration over
  * which it receives them and sends heartbeats and task reports.
  */
-import { createHash } from 'node:crypto'
+
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { isRejectionOf } from '../../control/client/connection/call-managers.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -165,7 +166,7 @@ export class SessionFinder {
     const { node, managers } = this.#deps
     return managers()
       .filter((manager) => manager.node !== node) // this node is listed while it is being promoted
-      .map((manager) => ({ manager, weight: createHash('sha256').update(`${node} ${manager.node}`).digest('hex') }))
+      .map((manager) => ({ manager, weight: sha256Hex(`${node} ${manager.node}`) }))
       .sort((a, b) => (a.weight < b.weight ? -1 : 1))
       .map(({ manager }) => manager)
   }

@@ -3,12 +3,14 @@
  * in the replicated `Access` record, so any manager can run the operations. The record's secrets are encrypted (sealed) with the
  * data key, which only managers have.
  */
-import { createHash, randomBytes } from 'node:crypto'
+
+import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.js'
 import { dayMs, hourMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import type { Access, Root } from '../../model/nodes/access.js'
 import {
   type CertificateSubject,
@@ -212,7 +214,7 @@ function sealToken({ cluster, dataKey }: AuthorityWorld, role: TokenRole, secret
 }
 
 function fingerprintOfSecret(secret: string): string {
-  return createHash('sha256').update(`skein token ${secret}`).digest('hex')
+  return sha256Hex(`skein token ${secret}`)
 }
 
 function badSecret(part: 'revoked' | 'role' | 'secret', message: string): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> {

@@ -3,9 +3,11 @@
  * CN is the node id, OU the role, O the cluster. Time, serial and keys are parameters.
  * Source: RFC 5280; ECDSA with SHA-256 after RFC 5758 §3.2.
  */
+
 import { createHash, sign, X509Certificate } from 'node:crypto'
 import * as der from '../../base/der.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { type CertifiedRole, certifiedRoles } from './identity.js'
 import { checkPublicKey, fingerprint, type KeyPair, pointOf } from './keys.js'
 
@@ -138,7 +140,7 @@ export function roleOf({ subject, x509 }: ParsedCertificate): CertifiedRole | un
 
 /** Identifies a certificate in tokens and trust data: SHA-256 of its bytes, in hex. */
 export function digestOf(certificate: Uint8Array): string {
-  return createHash('sha256').update(certificate).digest('hex')
+  return sha256Hex(certificate)
 }
 
 export function toPem(certificate: Uint8Array): string {

@@ -2,8 +2,9 @@
  * This process's certificate and trusted root CAs, for the mutual TLS of its links (connections between peers or clients). Both
  * can be replaced while links are up. Before joining, a process may have only a pin: the digest of a root, taken from its token.
  */
-import { createHash } from 'node:crypto'
+
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
+import { sha256Hex } from '../../base/values/sha256.js'
 import { digestOf, isIssuedBy, type ParsedCertificate, readCertificate, toPem } from './certificate.js'
 import type { Identity, LinkRole, LinkSide } from './identity.js'
 import type { KeyPair } from './keys.js'
@@ -163,5 +164,5 @@ export function serverNameOfPin(digest: string): string {
 
 /** A hashed host name, which reveals nothing about the cluster. */
 function nameOf(kind: 'cluster' | 'root', text: string): string {
-  return `${createHash('sha256').update(`skein ${kind} ${text}`).digest('hex').slice(0, 32)}.skein`
+  return `${sha256Hex(`skein ${kind} ${text}`).slice(0, 32)}.skein`
 }

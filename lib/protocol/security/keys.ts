@@ -2,9 +2,11 @@
  * Generates, encodes, signs and verifies with P-256 keys. Public keys are exchanged as SPKI in one fixed encoding, which is
  * validated by comparing bytes instead of parsing ASN.1.
  */
-import { createHash, createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, sign, verify } from 'node:crypto'
+
+import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, sign, verify } from 'node:crypto'
 import { promisify } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
+import { sha256Hex } from '../../base/values/sha256.js'
 
 /** A P-256 key pair. */
 export interface KeyPair {
@@ -50,7 +52,7 @@ export function checkPublicKey(spki: Uint8Array, path = 'publicKey'): Uint8Array
 
 /** Identifies a public key: SHA-256 of its SPKI, in hex. */
 export function fingerprint(spki: Uint8Array): string {
-  return createHash('sha256').update(spki).digest('hex')
+  return sha256Hex(spki)
 }
 
 /** The point of a key, as certificates carry and hash it. */

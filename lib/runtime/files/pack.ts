@@ -2,8 +2,9 @@
  * Packs a listed folder into the tar archive that a deploy uploads. The same names, modes, owners and contents always give the
  * same bytes, and so the same digest.
  */
+
 import { createHash } from 'node:crypto'
-import { SkeinError } from '../../base/errors.js'
+import { abortedError, SkeinError } from '../../base/errors.js'
 import { type Folder, fileReadConcurrency } from './folder.js'
 import { senderPath } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
@@ -40,7 +41,7 @@ export async function* packFolder({ name, entries, read }: Folder): AsyncGenerat
 export async function digestOf(folder: Folder, signal?: AbortSignal, count?: (bytes: number) => void): Promise<string> {
   const hash = createHash('sha256')
   for await (const chunk of packFolder(folder)) {
-    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `reading ${folder.name} was aborted`, { what: 'files' })
+    if (signal?.aborted) throw abortedError('files', `reading ${folder.name} was aborted`)
     hash.update(chunk)
     count?.(chunk.length)
   }

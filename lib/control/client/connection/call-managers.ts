@@ -2,10 +2,11 @@
  * Sends a one-off request to a cluster that is known only by a list of addresses. The addresses are retried with backoff until a
  * manager accepts the request or the timeout expires.
  */
+
 import { abortable } from '../../../base/async/abort.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
-import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
 import { retryClassOf } from '../../../base/retry.js'
@@ -146,5 +147,5 @@ function without(address: string, message: string): string {
 }
 
 function aborted(what: string): SkeinError<'ERR_SKEIN_ABORTED'> {
-  return new SkeinError('ERR_SKEIN_ABORTED', `${what}: aborted`, { what })
+  return abortedError(what, `${what}: aborted`)
 }

@@ -1,7 +1,7 @@
 import { whenAborted } from '../../../base/async/abort.js'
 import { Semaphore } from '../../../base/async/semaphore.js'
 import type { Clock } from '../../../base/clock.js'
-import { SkeinError } from '../../../base/errors.js'
+import { abortedError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { busyPauseMs, type CallHead } from '../../../protocol/contract/call.js'
 import {
@@ -75,9 +75,7 @@ export class CallQueue implements ControlCaller {
         reject(error)
       }
       const cancel = clock.after(deadlineMs / 2, () => fail(busy(method, `it waited ${deadlineMs / 2} ms behind other calls`)))
-      unlisten = whenAborted(signal, () =>
-        fail(new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })),
-      )
+      unlisten = whenAborted(signal, () => fail(abortedError(method, `${method} was aborted by its caller`)))
       void this.#semaphore.pass(async () => {
         if (isRejected) return
         cancel()

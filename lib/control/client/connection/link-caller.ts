@@ -2,10 +2,11 @@
  * Retries and failover for control API calls and streams over a link, which is an authenticated connection to a peer. A write
  * that may have been applied without a response fails with ERR_SKEIN_OUTCOME_UNKNOWN.
  */
+
 import { AbortControllerPool } from '../../../base/async/cancellers.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../../../base/retry.js'
@@ -93,7 +94,7 @@ export class LinkCaller implements ControlCaller {
     const attempt = async (): Promise<MethodResult<M>> => {
       link = undefined
       // An abort also ends each pause at once, so further attempts would block the event loop until the deadline.
-      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
+      if (head.signal?.aborted) throw abortedError(method, `${method} was aborted by its caller`)
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
       const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')

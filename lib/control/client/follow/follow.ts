@@ -8,7 +8,7 @@
 
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../../base/clock.js'
-import { SkeinError } from '../../../base/errors.js'
+import { abortedError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
@@ -123,7 +123,7 @@ export async function* followGoals(
 }
 
 function aborted({ reason }: AbortSignal): SkeinError<'ERR_SKEIN_ABORTED'> {
-  return new SkeinError('ERR_SKEIN_ABORTED', 'waiting was aborted by its caller', { what: 'follow' }, { cause: reason })
+  return abortedError('follow', 'waiting was aborted by its caller', reason)
 }
 
 /** Tracks the progress of one goal. */

@@ -1,6 +1,7 @@
 /** The last wait of a deploy: until the proxies serve its routes, so that a smoke test can follow at once. */
 
 import { messageOf } from '../../../base/errors.js'
+import { listSome } from '../../../base/text/list-some.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { signalOf } from '../../../protocol/contract/call-options.js'
 import { routesWaitMs } from '../../../protocol/contract/routes.js'
@@ -66,7 +67,8 @@ export async function unconfirmedRoutes(
 }
 
 function namesOf(services: readonly Service[]): string {
-  const more = services.length - displayedNamesMax
-  const names = services.slice(0, displayedNamesMax).map(({ name }) => name)
-  return names.join(', ') + (more > 0 ? ` and ${more} more` : '')
+  return listSome(
+    services.map(({ name }) => name),
+    { max: displayedNamesMax },
+  )
 }

@@ -3,7 +3,7 @@
  * the leader, retries them across leader changes, and applies namespace scoping, auditing and redaction. A method's traits
  * (`traitsOf`) declare whether it reads or writes, and whether a stale response is allowed.
  */
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
 import { setImmediate } from '../../../base/timers.js'
@@ -94,7 +94,7 @@ export class ControlServer implements ControlCaller {
     let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
     let lastError: unknown
     const checkActive = (): void => {
-      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
+      if (head.signal?.aborted) throw abortedError(method, `${method} was aborted by its caller`)
       if (this.#deps.isStopped()) throw this.#stopped(method, lastError)
     }
     let requestedAtMs = 0

@@ -1,6 +1,6 @@
 /** Runs dry runs for the handlers that show a plan, and for those that refuse a harmful change before they write it. */
 
-import { SkeinError } from '../../../base/errors.js'
+import { abortedError, SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
@@ -92,7 +92,7 @@ async function inSlices<T>(work: Generator<void, T>, { clock }: ControlDeps, { d
     if (clock.now() - fromMs < sliceMs) continue
     await setImmediate()
     fromMs = clock.now()
-    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the plan was aborted by its caller', { what: 'plan' })
+    if (signal?.aborted) throw abortedError('plan', 'the plan was aborted by its caller')
     if (fromMs > endMs)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', 'the plan was not finished in time; allow more time', {
         what: 'plan',

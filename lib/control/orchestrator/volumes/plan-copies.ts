@@ -3,8 +3,8 @@
  * transfer, normally to another node. All times that were missed without a leader result in one snapshot.
  */
 
-import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import type { TransferPlan } from '../../../model/data/transfer.js'
 import { isActive } from '../../../model/data/transfer.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
@@ -65,7 +65,7 @@ export function* planCopies(
       continue
     }
     for (const name of names) begun.add(name)
-    const id = createHash('sha256').update(`${service.id} ${names} ${wallMs}`).digest('hex').slice(0, 12)
+    const id = sha256Hex(`${service.id} ${names} ${wallMs}`).slice(0, 12)
     const version = { service: service.id, specVersion: service.specVersion }
     const failed = last?.phase === 'failed' ? last.to.node : undefined
     const target = isOnlyEngine(view, node) ? node : copyTargetFor(view, version, node, failed)

@@ -4,13 +4,13 @@
  */
 
 import { dayMs } from '../../../base/clock.js'
+import { listSome } from '../../../base/text/list-some.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { knownBackups } from '../../../model/data/known-backups.js'
 import { longPauseMs, modesAdvice, pauseText } from '../../../model/data/restore-point.js'
 import { describeData } from '../../../model/data/volume.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
@@ -39,7 +39,7 @@ export function* findMissedMounts(context: ProblemContext): Generator<FoundProbl
       id: `unsaved/${service.id}`,
       kind: 'backup',
       severity: 'warning',
-      title: `Backups miss ${listOf(mounts.map(({ mount }) => mount))} of ${qualifiedName(service, service.spec.name)}`,
+      title: `Backups miss ${listSome(mounts.map(({ mount }) => mount))} of ${qualifiedName(service, service.spec.name)}`,
       detail: joinNonEmpty(...mounts.map(({ mount, why }) => `${mount}: ${why}`)),
       remedy: joinNonEmpty(
         ...new Set(mounts.map(({ cure }) => cure)),

@@ -6,10 +6,11 @@
  * Runs on the leader. A volume is identified by its binding, the record of which node has its data.
  */
 
-import { createHash, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type BackupModeChoice, commandTasksOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
@@ -129,7 +130,7 @@ export class UnpausedData {
     const quotaBytes = 2 * (quotaOf(store.view(), service.namespace, 'volumeBytes') ?? Number.POSITIVE_INFINITY)
     const limit = quotaBytes < diskBytes ? "twice the namespace's quota volumeBytes" : "the size of the volume's disk"
     const limited = (chunks: AsyncIterable<Uint8Array>) => atMost(Math.min(quotaBytes, diskBytes), limit, chunks)
-    const backupKey = createHash('sha256').update(binding).digest('hex').slice(0, 16)
+    const backupKey = sha256Hex(binding).slice(0, 16)
     const env = { SKEIN_BACKUP_DIR: posix.resolve('/', setting.target, setting.path ?? '') }
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey, env } as const
     const silenceMs = service.namespace === undefined ? timeoutMs : tenantSilenceMs

@@ -3,10 +3,10 @@
  * does no I/O.
  */
 
-import { createHash } from 'node:crypto'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Clock } from '../../../base/clock.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import { warnOfUnknownOptions } from '../../../base/values/unknown-options.js'
 import { type S3Access, s3From } from '../../../model/data/off-site.js'
 import { invalidOption, rejectUnknownOptionsIn } from '../../../model/options.js'
@@ -69,7 +69,7 @@ export function resolveTarget(input: BackupTarget, env: Env = process.env): { re
 
 /** Equal for the same location with other credentials. */
 export function idOfTarget({ url, s3 }: BackupTarget): string {
-  return createHash('sha256').update(`${url} ${s3?.endpoint}`).digest('hex').slice(0, 16)
+  return sha256Hex(`${url} ${s3?.endpoint}`).slice(0, 16)
 }
 
 function isPath(url: string, rules?: { readonly windows: boolean }): boolean {

@@ -1,5 +1,5 @@
 /** The storage interface for off-site backups, and its errors. A target is the S3 bucket or directory that holds the backups. */
-import { SkeinError } from '../../../base/errors.js'
+import { abortedError, SkeinError } from '../../../base/errors.js'
 
 export interface StoredObject {
   readonly key: string
@@ -32,7 +32,7 @@ export function targetFault(location: string, reason: string, cause?: unknown): 
 }
 
 export function throwIfAborted(signal: AbortSignal | undefined): void {
-  if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
+  if (signal?.aborted) throw abortedError('backup', 'backup: aborted', signal.reason)
 }
 
 /** Deletes an object that was just written if the listing lacks it, since no clean-up would find it. @throws {SkeinError} ERR_SKEIN_STORAGE */

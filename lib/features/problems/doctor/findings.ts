@@ -3,8 +3,8 @@
  * `watch` (a warning) or `stop` (it is not safe to proceed). Pure.
  */
 
+import { listSome } from '../../../base/text/list-some.js'
 import type { DialReport } from '../../../model/nodes/dials.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import { describeFindingReason, type FindingReason, type NodeFindingCode } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -74,7 +74,7 @@ export function watchIssue(reason: FindingReason, remedy: string): CheckIssue {
 }
 
 export function namesOf(nodes: readonly Node[]): string {
-  return listOf(nodeNames(nodes))
+  return listSome(nodeNames(nodes))
 }
 
 export function nodeNames(nodes: readonly Node[]): readonly string[] {

@@ -3,8 +3,8 @@
  * warnings, because they must not block an upgrade. Pure.
  */
 
+import { listSome } from '../../../base/text/list-some.js'
 import { hostReasonOf } from '../../../model/legacy-text/host.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import { overloadRemedy } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -31,7 +31,7 @@ export function findHosts(reports: readonly HostReport[], known: readonly Node[]
         group.nodes.push(nodeName)
       }
     if (groups.size === 0)
-      return [{ check, state: 'fine', text: `${passedTexts[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
+      return [{ check, state: 'fine', text: `${passedTexts[check]} on ${listSome(reports.map(({ nodeName }) => nodeName))}` }]
     return [...groups.values()].map(({ text, reason: problem = hostReasonOf(text), remedy, nodes }) => {
       const makeIssue = problem.code === 'unchecked' ? unknownIssue : watchIssue
       return findingOf(check, '', [makeIssue({ code: 'host-problem', nodes, problem, text }, remedy)])

@@ -9,7 +9,7 @@
  */
 
 import { assert } from '../../../base/assert.js'
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { goalAfter } from '../../../control/client/follow/goals.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
@@ -120,9 +120,7 @@ export async function deployLoaded(
       ),
     )) !== true
   )
-    throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${inputStack.name} was not confirmed; nothing was changed`, {
-      what: 'confirm',
-    })
+    throw abortedError('confirm', `the deploy of ${inputStack.name} was not confirmed; nothing was changed`)
   // The user may have taken long to answer.
   if (isConfirmed) rejectStalePlan(await prepareDeploy(flow, inputStack, o), versionOf(first))
   await announceNewStack(flow, first, o.place)

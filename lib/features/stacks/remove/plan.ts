@@ -1,6 +1,6 @@
 /** Works out what `stacks.remove` will remove. Looks up all stacks first, so that a typo removes nothing. */
 
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { rejectNonBooleans, type Workflow } from '../../../control/client/workflow.js'
 import { isOneOff, preDeployNameOf } from '../../../model/spec/one-off.js'
 import { membersNamed } from '../../../model/stacks/members.js'
@@ -59,7 +59,7 @@ export async function planRemoval(
     volumes: volumes?.doomed.map(({ name }) => name) ?? [],
   }
   if (o.confirm !== undefined && (await flow.within(o.confirm(structuredClone(doomed)))) !== true)
-    throw new SkeinError('ERR_SKEIN_ABORTED', 'the removal was not confirmed; nothing was changed', { what: 'confirm' })
+    throw abortedError('confirm', 'the removal was not confirmed; nothing was changed')
   // A volume is deleted only after its tasks have exited.
   return { removals, volumes, confirmsEnd, wait: (o.wait ?? true) || doomed.volumes.length > 0 }
 }

@@ -7,7 +7,7 @@
  */
 
 import { assert } from '../../../base/assert.js'
-import { type ErrorCode, isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
+import { abortedError, type ErrorCode, isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { callsOver } from '../../../control/client/calls.js'
 import { followGoals } from '../../../control/client/follow/follow.js'
 import { servicesOver } from '../../../control/client/services.js'
@@ -211,12 +211,11 @@ class LeaderRun {
     if (rejection !== undefined) return rejection
     if (run.stoppedService !== undefined) {
       const message = `the deploy of ${stack} was cancelled, because ${run.stoppedService} was stopped`
-      return new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
+      return abortedError('stacks.deploy', message)
     }
     const isDestructive = type === 'stop' || type === 'remove'
     if (!(isDestructive || type === 'prove' || type === 'wait') || !endsWithCaller(run)) return undefined
-    if (run.isCancelled)
-      return new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${stack} was aborted by its caller`, { what: 'stacks.deploy' })
+    if (run.isCancelled) return abortedError('stacks.deploy', `the deploy of ${stack} was aborted by its caller`)
     // A wait gets the rest of the time as its own deadline, and then says what it waited for.
     if ((!isDestructive && isTakingOver(run)) || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
     const message = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`

@@ -4,6 +4,7 @@
  * how an alert that is no longer found was resolved.
  */
 
+import { listSome } from '../../../base/text/list-some.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext, type ProblemId } from '../../../control/manager/problem-context.js'
 import {
   closedBecause,
@@ -15,7 +16,7 @@ import {
   unknownBecause,
 } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
-import { hostThresholds, leastFreeBytes, listOf } from '../../../model/nodes/host-measures.js'
+import { hostThresholds, leastFreeBytes } from '../../../model/nodes/host-measures.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
@@ -53,7 +54,7 @@ export function* findDisks({ view }: ProblemContext): Generator<FoundProblem> {
       kind: 'volume',
       severity: 'warning',
       title: `Namespace ${name} is over its quota volumeBytes`,
-      detail: joinNonEmpty(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
+      detail: joinNonEmpty(excess, stopped.length > 0 && `stopped: ${listSome([...new Set(stopped)])}`),
       remedy: writeHoldRemedy('quota', (stopped.length === 1 && stopped[0]) || 'SERVICE'),
       scope: name,
     }
@@ -131,8 +132,8 @@ export function* findEarlierData({ view }: ProblemContext): Generator<FoundProbl
         id: `namespace/${name}/${id}`,
         kind: 'volume',
         severity: 'warning',
-        title: `An earlier namespace ${name} has left data on ${listOf(nodeNames)}`,
-        detail: listOf(volumes),
+        title: `An earlier namespace ${name} has left data on ${listSome(nodeNames)}`,
+        detail: listSome(volumes),
         remedy: `${view.namespace(name) ? 'remove the present namespace, and ' : ''}give the data back with skein namespace create ${name} --adopt ${id}; or delete it with skein volume rm VOLUME and skein volume snapshot rm SNAPSHOT`,
         // The sizes of a namespace that was just removed outlast it by a moment.
         graceMs: 70_000,

@@ -3,7 +3,7 @@
  * session state, so each chunk may come from a separate RPC call.
  */
 
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
 import { frameOf, framesOf, type MirrorChange } from '../../../runtime/files/mirror/changes.js'
 import { transferError } from '../transfers/begin.js'
@@ -29,7 +29,7 @@ export class FilesWriter {
   readonly #signal: AbortSignal
 
   constructor(deps: FilesDeps, node: string, path: string, signal: AbortSignal) {
-    const id = `files-${createHash('sha256').update(path).digest('hex').slice(0, 16)}`
+    const id = `files-${sha256Hex(path).slice(0, 16)}`
     this.#deps = deps
     this.#node = node
     this.#work = { id, places: [{ source: path }, { source: markerOf(path) }] }

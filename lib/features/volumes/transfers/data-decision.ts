@@ -3,6 +3,7 @@
  * data. The "binding" is the cluster's record of that data, and its "mark" is a fingerprint that shows if the data was replaced.
  */
 
+import { listSome } from '../../../base/text/list-some.js'
 import { bindCommand, describeData, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
 import type { DataInspection } from '../../../runtime/drivers/engine-store.js'
 
@@ -103,11 +104,10 @@ function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQuer
 /** @param isShared Several replicas mount the volume, so each copy may belong to one member of a clustered store. */
 export function severalCopies(name: string, copies: readonly Pick<InspectedCopy, 'nodeName'>[], isShared = false): string {
   const nodes = copies.map(({ nodeName }) => nodeName).sort()
-  const more = nodes.length > 5 ? ` and ${nodes.length - 5} more` : ''
   const perReplica = isShared
     ? 'if each replica needs its own data, add -{{.Task.Slot}} to the name, and copy the data to those volumes; only if all should share one copy, '
     : ''
-  return `the ${describeData(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; ${perReplica}choose the copy that has the data with \`${bindCommand(name)}\``
+  return `the ${describeData(name)} exists on ${listSome(nodes)}; ${perReplica}choose the copy that has the data with \`${bindCommand(name)}\``
 }
 
 function wait(why: string): DataDecision {

@@ -4,6 +4,7 @@
  * there.
  */
 
+import { listSome } from '../../../base/text/list-some.js'
 import { copyPathOf, type FilesReport, filesRetainedAction } from '../../../model/data/files.js'
 import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/data/volume.js'
 import { truncateEventText } from '../../../model/event.js'
@@ -30,7 +31,7 @@ export function retainedFilesOps(
   const service = view.service(own?.spec.labels?.[preDeployLabels.service] ?? '') ?? own
   if (service === undefined || service.namespace !== task.namespace) return []
   const { paths, count } = report
-  const listed = `${paths.join(', ')}${count > paths.length ? ` and ${count - paths.length} more` : ''}`
+  const listed = listSome(paths, { max: paths.length, total: count })
   const detail =
     report.type === 'left'
       ? `what the process wrote into its folder is not in the new version, and is set aside in ${report.dir} on ${node.name}: ${listed}`

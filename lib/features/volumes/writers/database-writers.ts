@@ -4,12 +4,12 @@
  */
 
 import { hourMs } from '../../../base/clock.js'
+import { listSome } from '../../../base/text/list-some.js'
 import { type ControllerRound, controllerLoop, type NextRound } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { FoundProblem, ProblemContext } from '../../../control/manager/problem-context.js'
 import { type ProblemOutcome, recovered, unknownBecause } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { hasDatabaseFiles } from '../database-files.js'
 import { sharedData } from './shared-data.js'
@@ -50,7 +50,7 @@ export class DatabaseWriters {
         kind: 'volume',
         severity: 'warning',
         title: `The database in the ${describeData(name)} on ${view.node(node)?.name ?? node} has ${writers.size} writers`,
-        detail: `${listOf([...writers.keys()].sort())} can write to it, and two servers on one directory can corrupt it`,
+        detail: `${listSome([...writers.keys()].sort())} can write to it, and two servers on one directory can corrupt it`,
         remedy: other
           ? 'give each server its own volume, and mount it read-only (:ro) in the other services'
           : `run one replica of ${service.spec.name}, or give each its own volume with {{.Task.Slot}} in the name`,

@@ -1,8 +1,9 @@
 /** `skein namespace`: manages namespaces, which isolate teams, with their quotas, resource defaults and permissions. */
+
 import { type Command, InvalidArgumentError } from 'commander'
+import { listSome } from '../../../base/text/list-some.js'
 import { formatMemory } from '../../../base/text/size-text.js'
 import { parseMemoryBytes } from '../../../features/stacks/compose/values/memory.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import { invalidOption } from '../../../model/options.js'
 import { contentLine } from '../../../model/tenants/namespace.js'
 import type { ResourceDefaults, SettingsChange } from '../../../model/tenants/namespace-settings.js'
@@ -155,7 +156,7 @@ async function create(session: CliSession, name: string, flags: Flags): Promise<
   session.output.value(made, `created namespace ${name}`, name)
   for (const { id, volumes, nodeNames } of made.earlier ?? [])
     session.output.print([
-      `warning: an earlier namespace ${name} has left the volumes ${listOf(volumes)} on ${listOf(nodeNames)}; this one starts without them`,
+      `warning: an earlier namespace ${name} has left the volumes ${listSome(volumes)} on ${listSome(nodeNames)}; this one starts without them`,
       `To reuse them, run: skein namespace rm ${name}, then repeat this command with --adopt ${id}`,
     ])
   return exitCodes.done

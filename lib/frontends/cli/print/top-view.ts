@@ -1,4 +1,5 @@
 /** The tables of `skein top`. Pure. */
+import { listSome } from '../../../base/text/list-some.js'
 import { formatMemory } from '../../../base/text/size-text.js'
 import type { LiveUsage, NodeUsage, ServiceUsage, TaskUsage, UsageFigures } from '../../../protocol/contract/insight/usage.js'
 import { namespaceColumn } from './output.js'
@@ -119,10 +120,9 @@ function notesOf({ failure, stale, unreported, services, tasks = [] }: TopFrame)
   const faults = (services ?? tasks).flatMap(({ name, metricFault }) =>
     metricFault === undefined ? [] : `${name}: ${metricFault}`,
   )
-  const more = unreported.length > notesMax ? ` and ${unreported.length - notesMax} more` : ''
   return [
     ...(stale ? ['(stale: this manager has no quorum)'] : []),
-    ...(unreported.length > 0 ? [`no metrics from ${unreported.slice(0, notesMax).join(', ')}${more}`] : []),
+    ...(unreported.length > 0 ? [`no metrics from ${listSome(unreported, { max: notesMax })}`] : []),
     ...faults.slice(0, notesMax),
   ].map(printable)
 }

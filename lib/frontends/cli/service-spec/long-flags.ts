@@ -1,10 +1,11 @@
 /** Parses `--publish`, `--route` and `--mount`, in Docker's short forms and as lists of `key=value`. */
-import { createHash } from 'node:crypto'
+
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
 import { homeIn } from '../../../base/paths.js'
 import { textOfFile } from '../../../base/text/decode-text.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import { clientPath, hostPath, parseVolume, propagations } from '../../../features/stacks/compose/values/mount-text.js'
 import { expectedRate, parseRate } from '../../../features/stacks/compose/values/rate.js'
 import { seccompFileOf, seccompOptionOf } from '../../../features/stacks/compose/values/seccomp.js'
@@ -129,7 +130,7 @@ export function routeName({ host = '*', path = '/' }: Route): string {
 
 /** Formats a route for display. Request header values may be tokens, so each is replaced by a short hash. */
 export function routeText(route: Route): string {
-  const digest = (value: string): string => value && `#${createHash('sha256').update(value).digest('hex').slice(0, 6)}`
+  const digest = (value: string): string => value && `#${sha256Hex(value).slice(0, 6)}`
   const { host: _host, path: _path, requestHeaders: headers, ...others } = route
   const requestHeaders = Object.fromEntries(Object.entries(headers ?? {}).map(([name, value]) => [name, digest(value)]))
   const settings = { ...others, ...(headers && { requestHeaders }) }

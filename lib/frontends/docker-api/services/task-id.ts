@@ -2,7 +2,9 @@
  * The ids of tasks as Docker's clients see them. The docker command prints twelve characters of an id, and in skein's own ids those
  * are the same for all tasks of a service. Pure.
  */
+
 import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import { taskId } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
@@ -22,7 +24,7 @@ export function dockerTaskId(task: Pick<Task, 'service' | 'slot' | 'generation'>
  * none.
  */
 export function containerIdOf({ id }: Pick<Task, 'id'>): string {
-  return createHash('sha256').update(id).digest('hex')
+  return sha256Hex(id)
 }
 
 /** skein's id of the task, or undefined if the text is not a whole id from `dockerTaskId`. */

@@ -1,5 +1,5 @@
 /** The runner's errors. A definite failure and an unknown outcome have different codes. */
-import { type ConfChangeReason, messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, type ConfChangeReason, messageOf, SkeinError } from '../../../base/errors.js'
 import { type BasicStatus, type ConfState, RaftError, type RaftId } from '../../core/index.js'
 import type { QuorumStatus } from '../status.js'
 
@@ -34,7 +34,7 @@ export function notAVoter(id: RaftId): SkeinError<'ERR_SKEIN_PRECONDITION'> {
 }
 
 export function raftAbortedError(what: string): SkeinError<'ERR_SKEIN_ABORTED'> {
-  return new SkeinError('ERR_SKEIN_ABORTED', `${what}: the caller's signal was aborted`, { what })
+  return abortedError(what, `${what}: the caller's signal was aborted`)
 }
 
 /** Prefers the error that stopped the peer, such as a disk failure, because it is more informative. */

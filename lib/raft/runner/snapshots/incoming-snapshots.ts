@@ -2,8 +2,9 @@
  * The follower's side of a Raft snapshot transfer. The leader first sends an offer, which identifies the file by a digest (index,
  * term, size and checksum), and then the file in pieces.
  */
+
 import createDebug from 'debug'
-import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Message, RaftId, Snapshot } from '../../core/index.js'
 import type { PartialSnapshot, RaftDisk, SnapshotDigest } from '../../wal/index.js'
 import type { SnapshotTransfer } from './outgoing-snapshots.js'
@@ -129,8 +130,7 @@ export class IncomingSnapshots {
 
   async #finish(): Promise<PieceResponse> {
     const [partial, offered] = [this.#partial, this.#offered]
-    if (partial === undefined || offered === undefined)
-      throw new SkeinError('ERR_SKEIN_ABORTED', 'no snapshot is being received', { what: 'snapshot' })
+    if (partial === undefined || offered === undefined) throw abortedError('snapshot', 'no snapshot is being received')
     await this.#parts.disk.snapshotReceived(partial)
     this.#forget()
     this.#rejectIfStopped()

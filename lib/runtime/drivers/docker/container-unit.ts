@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
-import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError, messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { driverPhrases, legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
@@ -264,8 +264,7 @@ export class ContainerUnit implements Unit {
         if (!unwanted.aborted) throw error
       }
       await limit(async () => {
-        if (unwanted.aborted)
-          throw new SkeinError('ERR_SKEIN_ABORTED', legacyTaskText({ code: 'never-started' }), { what: 'start' })
+        if (unwanted.aborted) throw abortedError('start', legacyTaskText({ code: 'never-started' }))
         this.#parts.entered('starting')
         attachment = this.#streams && (await attachTo(engine, this.#parts.id, task.spec.attach?.terminal, this.#streams))
         // The request gets no signal, because the engine would start the container anyway.

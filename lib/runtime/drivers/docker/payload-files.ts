@@ -2,7 +2,7 @@
  * Gives containers their secrets and configs as read-only bind mounts of files on a tmpfs. Each task has a private directory with
  * a random suffix, which outlives the peer as the container does. It also holds the task's resolv.conf, if skein writes that.
  */
-import { createHash } from 'node:crypto'
+
 import { existsSync } from 'node:fs'
 import { lstat, readdir } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
@@ -10,6 +10,7 @@ import { basename, dirname, join, posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { chmod, chown, mkdir, mkdtemp, rename, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
 import { isOurs, makePrivate, restoreAfterLogout } from '../process/private-dir.js'
@@ -188,7 +189,7 @@ function diskRoot(): string {
 }
 
 function digest(id: string): string {
-  return createHash('sha256').update(id).digest('hex').slice(0, digestChars)
+  return sha256Hex(id).slice(0, digestChars)
 }
 
 async function setAccess(file: string, { target, uid = 0, gid = 0, mode = 0o444 }: Omit<PayloadRef, 'id'>): Promise<void> {

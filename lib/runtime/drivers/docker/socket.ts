@@ -1,8 +1,9 @@
 /** Finds the socket of this host's engine. */
-import { createHash } from 'node:crypto'
+
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { ownSocketMtime } from '../../../base/own-socket.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 
 export const defaultSocket = '/var/run/docker.sock'
 
@@ -41,7 +42,7 @@ export function contextSocket(env: Readonly<Record<string, string | undefined>>)
   const read = (...path: string[]) => JSON.parse(readFileSync(join(dir, ...path), 'utf8'))
   try {
     const name = env.DOCKER_CONTEXT || read('config.json').currentContext
-    const { Host } = read('contexts/meta', createHash('sha256').update(name).digest('hex'), 'meta.json').Endpoints.docker
+    const { Host } = read('contexts/meta', sha256Hex(name), 'meta.json').Endpoints.docker
     return /^unix:\/\/(.+)/.exec(Host)?.[1]
   } catch {
     return undefined // no context is chosen, or its files are missing or damaged

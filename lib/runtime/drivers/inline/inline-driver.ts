@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { assert } from '../../../base/assert.js'
-import { messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, messageOf, SkeinError } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
 import { rejectGenerator } from '../../../base/user-code.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
@@ -115,7 +115,7 @@ class InlineUnit implements Unit {
 
   async start(signal: AbortSignal): Promise<void> {
     if (signal.aborted || this.#state === 'ended') {
-      throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+      throw abortedError('start', 'stopped before it started')
     }
     assert(this.#state === 'prepared', 'a unit is started once')
     this.#state = 'started'
@@ -133,7 +133,7 @@ class InlineUnit implements Unit {
   async stop(graceMs: number): Promise<void> {
     if (this.#state === 'prepared') this.#end({ code: abandonedCode, why: legacyTaskText({ code: 'never-started' }) })
     if (this.#state === 'ended') return void (await this.#ended.promise)
-    this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task was asked to stop', { what: this.#task.id }))
+    this.#stopping.abort(abortedError(this.#task.id, 'the task was asked to stop'))
     const timer = realTimers.setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)
     await this.#ended.promise
     realTimers.clearTimeout(timer)
@@ -177,7 +177,7 @@ class InlineUnit implements Unit {
     if (this.#state === 'ended') return
     this.#state = 'ended'
     // Abort the signal so that servers and other resources that use it close when the task ends.
-    this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task has ended', { what: this.#task.id }))
+    this.#stopping.abort(abortedError(this.#task.id, 'the task has ended'))
     for (const data of this.#task.secrets.values()) data.fill(0)
     void this.#log.close().then(() => {
       this.#logs.ended(this.#task.id, this.#log)

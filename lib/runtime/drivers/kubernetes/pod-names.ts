@@ -1,6 +1,6 @@
 /** Kubernetes' rules for names and values. Source: "Object Names and IDs" and "Labels and Selectors" in its documentation. */
 
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import type { StringMap } from './pod-types.js'
 
 const dnsLabelPattern = /^(?=.{1,63}$)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/
@@ -46,7 +46,7 @@ export function uniqueName(text: string, charsMax = 63): string {
 }
 
 export function shortDigest(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 10)
+  return sha256Hex(text).slice(0, 10)
 }
 
 /**

@@ -3,11 +3,12 @@
  * random id that its tasks carry in SKEIN_GUARD, by which leftover processes are found. The guardian is a helper shell that kills
  * the tasks if the peer dies.
  */
+
 import { randomUUID } from 'node:crypto'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { mkdir, rm, rmdir, writeFile } from '../../../base/storage/queued-files.js'
 import { needsWsl } from '../../../base/windows.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
@@ -156,7 +157,7 @@ class ProcessDriver {
     await this.#open()
     const log = await this.#logs.open(task.id)
     const dir = this.#logs.dirOf(task.id)
-    if (signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped while it was prepared', { what: 'prepare' })
+    if (signal.aborted) throw abortedError('prepare', 'stopped while it was prepared')
     const { id, secrets, configs } = task
     let pipes: PipePaths | undefined
     const wipe = (): void => {

@@ -2,11 +2,12 @@
  * The process driver's handle (unit) on one task: it spawns the command in its own process group, copies the output to the task's
  * log, and stops the whole group.
  */
+
 import { constants as osConstants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../../base/assert.js'
-import { messageOf, SkeinError } from '../../../base/errors.js'
+import { abortedError, messageOf } from '../../../base/errors.js'
 import { realTimers } from '../../../base/timers.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
@@ -92,7 +93,7 @@ export class ProcessUnit implements Unit {
   async start(signal: AbortSignal): Promise<void> {
     await this.#host.preparePipes()
     if (signal.aborted || this.#state === 'ended') {
-      throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+      throw abortedError('start', 'stopped before it started')
     }
     assert(this.#state === 'prepared', 'a unit is started once')
     this.#state = 'started'

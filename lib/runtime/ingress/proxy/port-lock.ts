@@ -2,12 +2,13 @@
  * Peers of one cluster on one host cannot all listen on the same port. One holds a lock and serves the port for all. The lock
  * is a local socket, so the others can tell its holder from a foreign process, and notice at once when the holder is gone.
  */
-import { createHash } from 'node:crypto'
+
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import { isTaken } from '../bind.js'
 import { ignoreError } from './splice.js'
 
@@ -15,7 +16,7 @@ export class PortLock {
   readonly #path: string
 
   constructor(cluster: string, port: string) {
-    const name = `skein-${createHash('sha256').update(`${cluster} ${port}`).digest('hex').slice(0, 24)}`
+    const name = `skein-${sha256Hex(`${cluster} ${port}`).slice(0, 24)}`
     // An abstract socket of Linux belongs to a network namespace, exactly as a port does, and leaves no file.
     if (process.platform === 'linux') this.#path = `\0${name}`
     else this.#path = process.platform === 'win32' ? `\\\\.\\pipe\\${name}` : join(tmpdir(), name)

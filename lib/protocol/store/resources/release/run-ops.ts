@@ -4,7 +4,7 @@
  * manager applies them. Pure.
  */
 
-import { SkeinError } from '../../../../base/errors.js'
+import { abortedError, SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { supports } from '../../../../model/capabilities.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
@@ -122,7 +122,7 @@ function requireAtStep(draft: StoreDraft, ref: Ref, at: number): Release & { rea
 function rejectAfterStop({ stoppedService, failure }: ReleaseRun): void {
   if (stoppedService === undefined || failure !== undefined) return
   const message = `the deploy was cancelled, because ${stoppedService} was stopped`
-  throw new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
+  throw abortedError('stacks.deploy', message)
 }
 
 function withStaged(draft: StoreDraft, release: Release, specs: readonly ServiceSpec[]): Release {

@@ -3,8 +3,8 @@
  * whose completion another service or a stack deploy (a release) waits for. Pure.
  */
 
-import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
+import { sha256Hex } from '../../../../base/values/sha256.js'
 import { awaitsCompletion } from '../../../../model/spec/migration.js'
 import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
@@ -41,10 +41,7 @@ export function preDeployJobOf(view: StoreView, service: Service): Service | und
 
 /** The id is derived from the service's version, so that every leader finds the same job. */
 export function preDeployJobIdOf({ id, specVersion, spec }: Pick<Service, 'id' | 'specVersion' | 'spec'>): string {
-  return createHash('sha256')
-    .update(JSON.stringify([id, specVersion, spec.preDeploy]))
-    .digest('hex')
-    .slice(0, 12)
+  return sha256Hex(JSON.stringify([id, specVersion, spec.preDeploy])).slice(0, 12)
 }
 
 /** The service's pre-deploy job, if a stop would interrupt its task. */

@@ -2,7 +2,9 @@
  * Names the containers that other skein nodes have created in this engine. Such a node may be gone, or may be another peer on
  * this host, so only the operator can decide to remove them.
  */
+
 import type Dockerode from 'dockerode'
+import { listSome } from '../../../../base/text/list-some.js'
 import type { Engine } from '../engine.js'
 import { engineTimeoutMs } from '../engine-watch.js'
 import { dockerLabels } from '../labels.js'
@@ -18,10 +20,9 @@ export async function describeOtherNodes(engine: Engine, node: string, volume?: 
     ({ Names, Labels }) => Labels[dockerLabels.node] !== node && Names.includes(`/${Labels[dockerLabels.container]}`),
   )
   if (others.length === 0) return undefined
-  const names = others.slice(0, namesMax).map(({ Labels }) => Labels[dockerLabels.container])
-  const more = others.length > namesMax ? ` and ${others.length - namesMax} more` : ''
+  const names = others.map(({ Labels }) => Labels[dockerLabels.container] ?? '')
   const commands = [...new Set(others.map(({ Labels }) => Labels[dockerLabels.node]))].map(
     (id) => `docker rm --force $(docker ps -aq --filter label=${dockerLabels.node}=${id})`,
   )
-  return `Docker has containers of another skein node: ${names.join(', ')}${more}; if that node no longer exists, run ${commands.join(' or ')}`
+  return `Docker has containers of another skein node: ${listSome(names, { max: namesMax })}; if that node no longer exists, run ${commands.join(' or ')}`
 }

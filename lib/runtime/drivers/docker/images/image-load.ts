@@ -2,10 +2,11 @@
  * Loads an image from the cluster's blob store into the node's engine, as `docker load` does. The archive omits the layers that
  * the engine already has.
  */
-import { createHash } from 'node:crypto'
+
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { messageOf } from '../../../../base/errors.js'
+import { sha256Hex } from '../../../../base/values/sha256.js'
 import { sumBy } from '../../../../base/values/sum.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../files/tar.js'
 import type { TaskBlobs } from '../../task-blobs.js'
@@ -117,7 +118,7 @@ function metadataFiles(name: string, config: Buffer, layers: readonly Layer[]): 
   const typeOf = (kind: string): string => `application/vnd.oci.image.${kind}`
   const describe = (kind: string, bytes: Buffer) => ({
     mediaType: typeOf(kind),
-    digest: `sha256:${createHash('sha256').update(bytes).digest('hex')}`,
+    digest: `sha256:${sha256Hex(bytes)}`,
     size: bytes.length,
   })
   const ofConfig = describe('config.v1+json', config)

@@ -3,7 +3,7 @@
  * live in the engine, so they outlast the peer and its directory. Pure.
  */
 
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../../../base/values/sha256.js'
 import { canonicalImage, readImage } from '../../../../model/data/image.js'
 import { isEngineName, namespaceOfTag } from '../../../../model/data/stored-image.js'
 import { isScopedImage } from '../../../../model/tenants/scope.js'
@@ -52,7 +52,7 @@ function variantTag(spelling: string): string {
 }
 
 function hashOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 16)
+  return sha256Hex(text).slice(0, 16)
 }
 
 /** Normalizes a reference. An image id stays as it is. */

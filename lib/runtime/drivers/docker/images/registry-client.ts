@@ -3,6 +3,7 @@
  * image's platforms and downloads layers.
  * @see The OCI distribution specification, and Docker's token authentication
  */
+
 import { createHash } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -11,6 +12,7 @@ import { readStreamAtMost } from '../../../../base/async/read-stream.js'
 import { messageOf } from '../../../../base/errors.js'
 import { sendOutgoing } from '../../../../base/net/outgoing-request.js'
 import { providerMessage } from '../../../../base/text/provider-message.js'
+import { sha256Hex } from '../../../../base/values/sha256.js'
 import {
   type Credentials,
   digestForm,
@@ -102,7 +104,7 @@ export async function hashManifest(reference: ImageReference, access: RegistryAc
     const fullResponse = await request('GET', reference.registry, manifestPath(reference), access)
     if (fullResponse.status !== 200) return rejectionOf(fullResponse)
     if (!fullResponse.body.includes('"schemaVersion"')) return { type: 'unreachable', why: 'the response is not a manifest' }
-    return { type: 'found', digest: `sha256:${createHash('sha256').update(fullResponse.body).digest('hex')}` }
+    return { type: 'found', digest: `sha256:${sha256Hex(fullResponse.body)}` }
   } catch (error) {
     return unreachable(error, access)
   }
@@ -161,7 +163,7 @@ export async function* downloadLayers(
 /** Rejects unless the manifest has the reference's digest. */
 async function fetchManifest(reference: ImageReference, access: RegistryAccess): Promise<FetchedManifest> {
   const { headers, body } = await requestOrThrow('GET', reference.registry, manifestPath(reference), access)
-  const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`
+  const digest = `sha256:${sha256Hex(body)}`
   if (digest !== reference.digest) throw new Error(`${reference.registry} has sent a damaged manifest`)
   const [mediaType = ''] = String(headers['content-type']).split(';')
   return { ...(JSON.parse(body.toString()) as Manifest), descriptor: { mediaType, digest, size: body.length } }

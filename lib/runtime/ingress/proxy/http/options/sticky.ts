@@ -2,7 +2,7 @@
  * The `sticky` option of an HTTP route: a cookie keeps each client on one task. It holds a digest of the task's id, so it works
  * on every node.
  */
-import { createHash } from 'node:crypto'
+import { sha256Hex } from '../../../../../base/values/sha256.js'
 import type { CatalogService, CatalogTask } from '../../../../../model/traffic/catalog.js'
 import type { RouteOptions, StickyCookie } from '../../../../../model/traffic/route-options.js'
 import type { Catalog } from '../../../../discovery/index.js'
@@ -57,5 +57,5 @@ function tasksByDigest(ready: readonly CatalogTask[]): ReadonlyMap<string, strin
 }
 
 function digestOf(id: string): string {
-  return createHash('sha256').update(id).digest('hex').slice(0, 16)
+  return sha256Hex(id).slice(0, 16)
 }
