@@ -8,7 +8,7 @@ import { planSpace } from '../../../control/orchestrator/volumes/snapshot-space.
 import { isActive, type Transfer } from '../../../model/data/transfer.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { DiskRoom } from '../../../runtime/drivers/engine-data.js'
-import { reserveOf } from '../../../runtime/files/mirror/disk.js'
+import { reserveOf } from '../../../runtime/files/mirror/disk-space.js'
 import { dataIntegrityProblem } from './begin.js'
 import { routeOf } from './locations.js'
 import { surveyData } from './safeguards.js'

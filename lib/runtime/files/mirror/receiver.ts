@@ -21,8 +21,9 @@ import {
   PermanentMirrorError,
   parentOf,
 } from './changes.js'
-import { lstatIn, ReceiverDisk, removeTree } from './disk.js'
+import { ReceiverDisk } from './disk.js'
 import { digestOf } from './remote-index.js'
+import { lstatIn, removeTree } from './remove-tree.js'
 import { bytesOf, type NestedMounts, walkTrees } from './walk.js'
 
 const { O_RDWR, O_CREAT, O_NOFOLLOW } = fs.constants
@@ -149,7 +150,7 @@ export class MirrorReceiver {
       throw new PermanentMirrorError('data arrived for no file')
     const { fd, entry } = this.#file
     // Throws if the disk is running full.
-    this.#disk.writes(this.#diskPath(entry.path), bytes.length)
+    this.#disk.beforeWrite(this.#diskPath(entry.path), bytes.length)
     const present = entry.isSparse ? Buffer.alloc(bytes.length) : undefined
     if (present !== undefined) fs.readSync(fd, present, 0, present.length, at)
     const step = present === undefined ? bytes.length : pageBytes
