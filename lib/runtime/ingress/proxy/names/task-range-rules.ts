@@ -16,10 +16,13 @@ const tenantShares = { each: taskAddressesMax / 4, all: (taskAddressesMax * 3) /
 /**
  * The range is a /16 of 240.0.0.0/4, which RFC 1112 reserves, so it hides no real host. Several peers may share a host, and each
  * takes its own range. The range is much larger than `taskAddressesMax`, so a task nearly always gets the address of its hash.
+ *
+ * The result has the shape of a bridge, and only the upper half of a bridge's subnet holds virtual addresses. So its subnet is the
+ * /15 whose upper half is the range.
  */
 export function taskRangeOf(node: string): NetworkBridge {
-  // The result has the shape of a bridge, of whose subnet only the upper half holds virtual addresses. So the subnet is a /15.
-  const [hash, size] = [mixBits(hashText(node)), 2 ** 17]
+  const hash = mixBits(hashText(node))
+  const size = 2 ** 17
   // The last /8 holds the broadcast address.
   const first = 240 * 2 ** 24 + (hash % (15 * 128)) * size
   return { network: '', device: `skein-${hash.toString(16).padStart(8, '0')}`, subnet: { first, size } }
