@@ -49,7 +49,7 @@ const remindMs = 60_000
  */
 export class AntiEntropy {
   readonly #local: SwimState
-  readonly #resolveDeathConflict: (death: MemberSummary) => boolean
+  readonly #probeIfHealing: (death: MemberSummary) => boolean
   #requestedMs = Number.NEGATIVE_INFINITY
   #isWaiting = false
   /** Until when incoming updates may postpone a sync. Undefined while the digests match. */
@@ -67,10 +67,10 @@ export class AntiEntropy {
   /** Members recently sent a sync request, oldest first. `owed` is how many full tables of briefs each may still send. */
   readonly #requested = new Map<NodeId, { atMs: number; owed: number }>()
 
-  /** @param settleOpposite handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
-  constructor(local: SwimState, settleOpposite: (death: MemberSummary) => boolean) {
+  /** @param probeIfHealing handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
+  constructor(local: SwimState, probeIfHealing: (death: MemberSummary) => boolean) {
     this.#local = local
-    this.#resolveDeathConflict = settleOpposite
+    this.#probeIfHealing = probeIfHealing
   }
 
   /** Requests left unanswered because the budget was exhausted. */
@@ -203,7 +203,7 @@ export class AntiEntropy {
    * true if so.
    */
   #resolvesByProbe(death: MemberSummary, other: MemberSummary): boolean {
-    return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#resolveDeathConflict(death)
+    return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#probeIfHealing(death)
   }
 
   /** Pulls these members' records, except those requested within `responseMs`, whose reply is probably in flight. */

@@ -135,7 +135,7 @@ export class RecordUpdater {
    * Resolves a member that is dead in one table and alive in another. After a partition each side considers the other side dead,
    * so the member is probed and the report is not synced. Returns false if no partition is healing.
    */
-  settleOpposite(death: MemberSummary): boolean {
+  probeIfHealing(death: MemberSummary): boolean {
     if (this.#hasNoRecentPartition) return false
     this.#investigate(death)
     return true

@@ -116,7 +116,7 @@ export class SwimCore {
       (accused, saw) => this.#updater.suspicions.accuse(accused, saw),
       (lanes) => this.#change({ lanes }),
     )
-    this.#sync = new AntiEntropy(this.#local, (death) => this.#updater.settleOpposite(death))
+    this.#sync = new AntiEntropy(this.#local, (death) => this.#updater.probeIfHealing(death))
     this.#updater = new RecordUpdater(this.#local, this.#prober)
   }
 
