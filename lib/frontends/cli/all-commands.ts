@@ -44,7 +44,7 @@ import { addCompletionCommand } from './help/completion.js'
 import { createWithSession } from './with-session.js'
 
 /**
- * Registers the CLI's commands with commander. When you add one, also list it in `help/overview` and `help/examples`.
+ * Registers the CLI's commands with commander. When you add one, also list it in `help/overview`.
  * @param only Registers just this command and the others of its file, which saves a tenth of a short command's run time. An
  * unknown name registers all.
  */

@@ -1,4 +1,5 @@
 /** `skein access`: creates, lists and revokes access keys, which are credentials with one role. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { dayMs } from '../../../base/clock.js'
 import { type KeyRole, keyRoles } from '../../../model/tenants/access-key.js'
@@ -7,6 +8,7 @@ import type { AccessKey } from '../../../protocol/contract/access.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { parseFlagDurationMs } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import type { Column } from '../print/print.js'
 import { privateAddressHint } from '../private-addresses.js'
 import type { CliSession } from '../session.js'
@@ -20,6 +22,11 @@ const rights: Readonly<Record<KeyRole, string>> = {
 }
 
 export function addAccessCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein access create ci --role deployer --namespace shop --expires 90d',
+    'skein access ls',
+    'skein access revoke ci',
+  ])
   const access = program.command('access').description('manage access keys for role-based access control (RBAC)')
   const add = (usage: string, description: string): Command => addSharedOptions(access.command(usage).description(description))
   add(

@@ -1,13 +1,16 @@
 /** `skein cache`: shows and resizes the cache that apps share, which is held in the leader's memory. */
+
 import type { Command } from 'commander'
 import type { CacheUsage } from '../../../protocol/contract/apps/cache.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { memoryBytes } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { memoryText } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
 export function addCacheCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein cache show', 'skein cache resize 256M'])
   const cache = program.command('cache').description("inspect and resize the apps' shared cache")
   const add = (name: string, description: string): Command => addSharedOptions(cache.command(name).description(description))
   add('show', "show the cache's size limit, and each namespace's memory, hits and evictions").action(withSession(show))

@@ -1,12 +1,15 @@
 /** `skein certificate ls` and `skein certificate renew`. */
+
 import type { Command } from 'commander'
 import type { Certificate } from '../../../protocol/contract/routes.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import type { Column } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
 export function addCertificateCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein certificate ls', 'skein certificate renew shop.example.com'])
   const certificate = program.command('certificate').description('manage TLS certificates for HTTP routes')
   const add = (usage: string, description: string): Command =>
     addSharedOptions(certificate.command(usage).description(description))

@@ -2,6 +2,7 @@
  * `skein status`, which shows the leader, the quorum, backups and open alerts ("problems"), and `skein invite`, which prints the
  * join string for a new node.
  */
+
 import { Argument, type Command } from 'commander'
 import { messageOf } from '../../../base/errors.js'
 import type { NodeRole } from '../../../model/nodes/node.js'
@@ -10,12 +11,14 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { backupLines } from '../print/backup-lines.js'
 import { problemLines } from '../print/problem-lines.js'
 import { serviceNotes } from '../print/service-notes.js'
 import type { CliSession } from '../session.js'
 
 export function addClusterCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein invite worker', 'skein status'])
   addSharedOptions(
     program.command('status').description('show cluster status and open problems, as seen by the connected peer'),
   ).action(withSession(status))

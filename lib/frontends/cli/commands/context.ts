@@ -1,4 +1,5 @@
 /** `skein context`: manages contexts, which are a cluster's credential and addresses saved under a name on this machine. */
+
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
@@ -9,6 +10,7 @@ import { formatOption, type WithSession } from '../command.js'
 import { changeContexts, checkContextName, findContext, readContexts, type SavedContext } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { collectValues, namespaceName } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import type { Column } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
@@ -29,6 +31,12 @@ interface AddFlags {
 }
 
 export function addContextCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein context add production --ssh admin@h1',
+    'skein context use production',
+    'skein context ls',
+    'skein context rm production',
+  ])
   const context = program.command('context').description('manage contexts: cluster connections saved on this machine')
   const command = (usage: string, description: string): Command =>
     context.command(usage).description(description).addOption(formatOption())

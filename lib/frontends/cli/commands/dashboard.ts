@@ -2,6 +2,7 @@
  * `skein dashboard`: serves the web dashboard from the CLI's process. It prints a single-use sign-in link, and a new one each
  * time a link is used.
  */
+
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -14,9 +15,11 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { collectValues, hostPort } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import type { CliSession } from '../session.js'
 
 export function addDashboardCommand(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein dashboard --read-only'])
   addSharedOptions(program.command('dashboard').description('serve the web dashboard until interrupted'))
     .option('--listen <host:port>', 'address to listen on (default 127.0.0.1:0, a free port)', hostPort)
     .option('--read-only', 'disable changes, even with an operator’s key')

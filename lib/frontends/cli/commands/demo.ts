@@ -2,8 +2,10 @@ import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { allOptions } from '../command.js'
 import type { CliDeps } from '../deps.js'
+import { addExamples } from '../help/examples.js'
 
 export function addDemoCommand(program: Command, deps: CliDeps, finish: (code: number) => void): void {
+  addExamples(program, ['skein demo'])
   program
     .command('demo')
     .description('run an interactive demo: a local five-node cluster that recovers as you kill its processes')

@@ -2,6 +2,7 @@
  * `skein docker-socket`: serves the Docker Engine API for the whole cluster, so that the Docker CLI and tools such as Traefik can
  * use it. It listens on a Unix socket, or on TCP with client certificates.
  */
+
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces } from 'node:os'
@@ -15,9 +16,11 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import type { DockerApiOptions } from '../../docker-api/index.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import type { CliSession } from '../session.js'
 
 export function addDockerSocketCommand(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein docker-socket ./docker.sock'])
   addSharedOptions(
     program.command('docker-socket').description('serve the Docker API for the whole cluster until interrupted (preview)'),
   )

@@ -12,6 +12,7 @@ import { invalidOption } from '../../../model/options.js'
 import type { Diagnosis, Finding } from '../../../protocol/contract/insight/doctor.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { printable, type TextTone } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
@@ -22,6 +23,7 @@ interface DoctorFlags {
 }
 
 export function addDoctorCommand(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein doctor h2', 'skein doctor --report skein-report.json'])
   const description = 'check cluster health and whether a node can be stopped safely for an upgrade or removal; exits 1 if not'
   addSharedOptions(
     program

@@ -2,13 +2,16 @@
  * `skein down`: stops the skein process (peer) on this machine, with its containers and proxy. It is the opposite of `skein up`,
  * and unrelated to `docker compose down`.
  */
+
 import type { Command } from 'commander'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { type CliSession, dataDir } from '../session.js'
 
 export function addDownCommand(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein down --dir .skein'])
   program
     .command('down')
     .description(

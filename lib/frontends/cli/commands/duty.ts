@@ -2,15 +2,18 @@
  * `skein duty`: shows an app's "duties", which are work that runs in one process at a time: leader callbacks, singletons, cron
  * jobs and locks. The FENCE column is the fencing token, which increases each time a duty is acquired.
  */
+
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import type { Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { age, type Column } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
 export function addDutyCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein duty ls', 'skein duty runs report', 'skein duty run report', 'skein duty release exporter'])
   const duty = program.command('duty').description('manage the leader work, singletons, cron jobs and locks of your apps')
   const add = (usage: string, description: string): Command => addSharedOptions(duty.command(usage).description(description))
   add('ls', 'list leader work, singletons, cron jobs and locks, and who holds them')

@@ -1,15 +1,18 @@
 /** `skein events` and `skein audit`, which print or follow the cluster's event log and audit log. */
+
 import type { Command } from 'commander'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { ClusterEvent, EventOptions } from '../../../protocol/contract/insight/events.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { printable } from '../print/print.js'
 import { printStream } from '../print/print-stream.js'
 import type { CliSession } from '../session.js'
 import { type LogFlags, sinceOf } from './services/logs.js'
 
 export function addHistoryCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein audit --since 24h', 'skein events --since 1h --follow'])
   addSharedOptions(
     program.command('events').description('show cluster events: changes, rollouts, task failures, node status and elections'),
   )

@@ -2,16 +2,19 @@
  * CLI commands for HTTP traffic. `skein why` traces a URL to a task and names the step that fails. `skein service hold` makes the
  * proxies briefly delay new requests to a service, and `skein service release` lets them through again.
  */
+
 import type { Command } from 'commander'
 import { holdMsMax } from '../../../model/traffic/http-route.js'
 import type { Hold } from '../../../protocol/contract/routes.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { durationText } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
 export function addWhyCommand(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein why https://shop.example.com/cart'])
   const command = program
     .command('why <url>')
     .description('troubleshoot a URL: trace it to a task and report the first step that fails')

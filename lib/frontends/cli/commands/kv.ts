@@ -1,10 +1,12 @@
 /** `skein kv`: reads, writes and watches the cluster's replicated key-value store. */
+
 import { isUtf8 } from 'node:buffer'
 import { type Command, InvalidArgumentError } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { timeout } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { printLongList } from '../print/long-list.js'
 import { bytesAsJson } from '../print/output.js'
 import { type Column, printable } from '../print/print.js'
@@ -13,6 +15,14 @@ import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
 export function addKvCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein kv put flags/checkout on',
+    'skein kv get flags/checkout',
+    'skein kv ls flags/',
+    'skein kv watch flags/',
+    'skein kv incr visits --by 2',
+    'skein kv rm flags/checkout',
+  ])
   const kv = program.command('kv').description('manage the replicated key-value store')
   const add = (usage: string, description: string): Command => addSharedOptions(kv.command(usage).description(description))
   add('get <key>', 'print the raw value of a key')

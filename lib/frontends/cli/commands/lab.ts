@@ -1,4 +1,5 @@
 /** `skein lab`: serves the Raft lab, a browser simulation for learning Raft, or saves it as one HTML file. It needs no cluster. */
+
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -7,6 +8,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { parseListen } from '../../../overlay/transport/addresses.js'
 import type { CliDeps } from '../deps.js'
 import { exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { createWithSession } from '../with-session.js'
 import { addLabCheckCommands } from './lab-check.js'
 
@@ -14,6 +16,7 @@ import { addLabCheckCommands } from './lab-check.js'
 const usualAddress = '127.0.0.1:7238'
 
 export function addLabCommand(program: Command, deps: CliDeps, finish: (code: number) => void): void {
+  addExamples(program, ['skein lab', 'skein lab new my-raft.mjs', 'skein lab check my-raft.mjs'])
   const lab = program
     .command('lab')
     .description('serve the Raft lab: a browser simulation with fault injection, lessons and challenges')

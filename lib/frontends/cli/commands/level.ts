@@ -2,14 +2,17 @@
  * `skein level`: shows and controls the feature level. It rises automatically once all managers are upgraded, unless it is held
  * to keep a downgrade possible.
  */
+
 import type { Command } from 'commander'
 import type { LevelObstacle } from '../../../model/level.js'
 import type { Level } from '../../../protocol/contract/level.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import type { CliSession } from '../session.js'
 
 export function addLevelCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein level show', 'skein level hold', 'skein level release'])
   const level = program.command('level').description('manage the cluster feature level during upgrades')
   const add = (name: string, description: string): Command => addSharedOptions(level.command(name).description(description))
   const actionFor = (method: keyof Level) => withSession((session) => runLevelCommand(session, method))

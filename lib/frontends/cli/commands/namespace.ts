@@ -14,6 +14,7 @@ import type { Namespace, NamespaceDetail } from '../../../protocol/contract/name
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { collectPairs, collectValues, count, cpus, integer, memoryBytes, pairOf } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { type Column, createdColumn, labelsColumn, labelTexts } from '../print/print.js'
 import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
@@ -57,6 +58,13 @@ const defaultFlags = [
 type Flags = Readonly<Record<string, unknown>>
 
 export function addNamespaceCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein namespace create shop --host shop.example.com --cpus 4',
+    'skein namespace ls',
+    'skein namespace inspect shop',
+    'skein namespace update shop --host-add www.example.com',
+    'skein namespace rm shop --purge --plan',
+  ])
   const namespace = program.command('namespace').description('manage namespaces, which isolate teams and set their quotas')
   const add = (usage: string, description: string): Command => addSharedOptions(namespace.command(usage).description(description))
   const creating = add('create <name>', 'create a namespace').option(

@@ -2,6 +2,7 @@
  * `skein network`: manages networks, the groups of services that can find each other by name. On a "routed" network, each
  * container also has an address that works from every node.
  */
+
 import type { Command } from 'commander'
 import { checkMtu } from '../../../model/routed/network.js'
 import type { EngineNetwork } from '../../../model/traffic/network.js'
@@ -9,11 +10,21 @@ import type { Network } from '../../../protocol/contract/networks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { collectPairs } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { type Column, createdColumn, labelsColumn } from '../print/print.js'
 import type { CliSession } from '../session.js'
 import { removeEach } from './remove-each.js'
 
 export function addNetworkCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein network create back --internal',
+    'skein network create members --routed',
+    'skein network ls',
+    'skein network inspect back',
+    'skein network rm back',
+    'skein network set-mtu back 1380',
+    'skein network set-pool 172.24.0.0/14',
+  ])
   const network = program.command('network').description('manage networks, which let services discover each other')
   const add = (usage: string, description: string): Command => addSharedOptions(network.command(usage).description(description))
   add('create <name>', 'create a network')

@@ -1,4 +1,5 @@
 /** `skein node`: lists, drains, labels, promotes and removes the cluster's nodes, like `docker node`. */
+
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { formatMemory } from '../../../base/text/size-text.js'
@@ -11,6 +12,7 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { collectValues, duration } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { namespaceColumn } from '../print/output.js'
 import { planLines, strandedLines } from '../print/plan-text.js'
 import { type Column, labelTexts, printable } from '../print/print.js'
@@ -25,6 +27,18 @@ import { taskColumns } from './services/task.js'
 const forceHelp = 'go ahead even if a task then runs nowhere, or runs without the files in its volumes'
 
 export function addNodeCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein node ls',
+    'skein node drain h2',
+    'skein node activate h2',
+    'skein node ps h2',
+    'skein node inspect h2',
+    'skein node pause h2',
+    'skein node promote h4',
+    'skein node demote h2',
+    'skein node label h2 disk=ssd',
+    'skein node rm h4',
+  ])
   const node = program.command('node').description('manage cluster nodes')
   const add = (usage: string, description: string): Command => addSharedOptions(node.command(usage).description(description))
   add('ls', 'list nodes').action(withSession(list))

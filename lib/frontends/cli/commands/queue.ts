@@ -2,6 +2,7 @@
  * `skein queue`: inspects and manages the durable job queues of apps. A `dead` job is a dead-letter job, which has failed for
  * good unless it is retried.
  */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { jobStates } from '../../../model/apps/queue.js'
@@ -10,6 +11,7 @@ import type { QueueJobState, QueueJobSummary, QueueStatus } from '../../../proto
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { age, type Column, durationText } from '../print/print.js'
 import type { CliSession } from '../session.js'
 
@@ -25,6 +27,19 @@ const pageMax = 500
 const displayedDeadMax = 10
 
 export function addQueueCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein queue ls',
+    'skein queue jobs mail --state dead',
+    'skein queue retry mail order-7',
+    'skein queue inspect mail order-7',
+    'skein queue promote mail order-7',
+    'skein queue cancel mail order-7',
+    'skein queue purge mail --state completed',
+    'skein queue schedules mail',
+    'skein queue unschedule mail digest-7',
+    'skein queue pause mail',
+    'skein queue resume mail',
+  ])
   const queue = program.command('queue').description('manage job queues')
   const add = (usage: string, description: string): Command => addSharedOptions(queue.command(usage).description(description))
   add('ls', 'list queues and their job counts').addOption(allNamespacesOption()).action(withSession(list))

@@ -2,6 +2,7 @@
  * `skein raft`: verifies, dumps or recovers the Raft log in the data directory of a stopped manager. It works on the files, and
  * contacts no cluster.
  */
+
 import { basename, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatMemory } from '../../../base/text/size-text.js'
@@ -10,10 +11,12 @@ import type { RaftDirRecovery } from '../../../peer/offline/raft-recovery.js'
 import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { printable } from '../print/print.js'
 import { type CliSession, passphraseIn } from '../session.js'
 
 export function addRaftCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein raft verify .skein', 'skein raft dump .skein --from 100 --to 120', 'skein raft recover .skein'])
   const raft = program.command('raft').description('inspect or recover the Raft log of a stopped manager')
   const add = (usage: string, description: string): Command =>
     raft

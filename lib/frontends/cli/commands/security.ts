@@ -2,16 +2,27 @@
  * The CLI's security commands: `skein token` for join tokens, `skein ca` for the cluster's certificate authority, and
  * `skein lock` and `skein unlock`, which encrypt and decrypt a stopped peer's keys with a passphrase.
  */
+
 import { Argument, type Command } from 'commander'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { addSharedOptions, formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { lineOfStdin, noPassphrase, passphraseOf } from '../passphrase.js'
 import { type CliSession, dataDir, passphraseIn } from '../session.js'
 
 export function addSecurityCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein ca show',
+    'skein ca rotate',
+    'skein lock --dir .skein < passphrase.txt',
+    'skein token new',
+    'skein token new --no-expiry',
+    'skein token rotate worker',
+    'skein unlock --dir .skein < passphrase.txt',
+  ])
   const role = new Argument('<role>', 'role whose join token to rotate').choices(['worker', 'manager'])
   const token = program.command('token').description('manage join tokens')
   addSharedOptions(

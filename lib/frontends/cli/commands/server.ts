@@ -14,6 +14,7 @@ import { formatOption, type WithSession } from '../command.js'
 import { changeContexts, checkContextName, chosenContext, readContexts, type SavedContext } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { collectPairs, collectValues, timeout } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { passphraseOf } from '../passphrase.js'
 import type { Column } from '../print/print.js'
 import type { CliSession } from '../session.js'
@@ -36,6 +37,13 @@ interface InstallFlags extends ServerFlags {
 const importInstaller = () => import('../../servers/index.js')
 
 export function addServerCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein server add admin@h1 admin@h2 admin@h3',
+    'skein server ls',
+    'skein server upgrade --plan',
+    'skein server rm h3',
+    'skein server install --found',
+  ])
   const server = program.command('server').description('install and manage skein on Linux servers over SSH')
   const up = program.commands.find((command) => command.name() === 'up') as Command
   const add = remoteCommand(

@@ -1,4 +1,5 @@
 /** `skein top`: shows the resource usage of nodes, services and tasks, and refreshes it live on a terminal. */
+
 import { Argument, type Command, Option } from 'commander'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -6,6 +7,7 @@ import { sumBy } from '../../../base/values/sum.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import { printStream } from '../print/print-stream.js'
 import {
   sortByUsage,
@@ -35,6 +37,7 @@ const defaultTasksMax = 1_000
 const [home, eraseLine, eraseBelow] = ['\x1b[H', '\x1b[K', '\x1b[J']
 
 export function addTopCommand(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein top services'])
   addSharedOptions(
     program.command('top').description('show resource usage of nodes, services and tasks; updates live in a terminal'),
   )

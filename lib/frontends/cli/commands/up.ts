@@ -20,6 +20,7 @@ import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, warnIf
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { printFailure } from '../failure.js'
 import { collectPairs, collectValues, count, duration, hostPort, listenAt, memoryBytes, pairOf } from '../flags.js'
+import { addExamples } from '../help/examples.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
 import { deservesRestart, permanentFailureExitCode } from '../restart.js'
@@ -61,6 +62,7 @@ interface UpOptions extends EngineFlags, KubernetesFlags, RestoreFlags {
 }
 
 export function addUpCommand(program: Command, deps: CliDeps, finish: (code: number) => void): void {
+  addExamples(program, ['skein up', 'skein up --listen 0.0.0.0:7470 --join skein://TOKEN@10.0.0.1:7470'])
   addRestoreFlags(addKubernetesFlags(addEngineFlags(program.command('up'))))
     .option('--restore-nodes <number>', 'with --restore: place the volumes once this many nodes are ready (default 1)', count)
     .description(

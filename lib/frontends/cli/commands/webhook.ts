@@ -1,13 +1,21 @@
 /** `skein webhook …`: manages the URL that the cluster notifies when a problem (a built-in alert) opens or resolves. */
+
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { textOfStdin } from '../../../base/text/decode-text.js'
 import type { Webhook } from '../../../protocol/contract/insight/problems.js'
 import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { addExamples } from '../help/examples.js'
 import type { CliSession } from '../session.js'
 
 export function addWebhookCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein webhook set https://alerts.example.com/skein',
+    'skein webhook test',
+    'skein webhook show',
+    'skein webhook rm',
+  ])
   const webhook = program.command('webhook').description('manage the webhook that is notified when problems open and resolve')
   const add = (usage: string, description: string): Command => addSharedOptions(webhook.command(usage).description(description))
   add('set <url>', 'set the webhook URL; use - to read it from stdin')

@@ -1,6 +1,8 @@
 /** `skein completion`. Each script holds a table of the declared commands and flags, so the Tab key starts no program. */
+
 import { Argument, type Command } from 'commander'
 import type { CliDeps } from '../deps.js'
+import { addExamples } from './examples.js'
 
 /**
  * What may follow a position in the command line. The positions are a command (`skein node`), its flags (`skein node ls -`), and a flag
@@ -11,6 +13,10 @@ type Row = readonly [position: string, words: readonly string[]]
 const scripts = { bash, zsh, fish }
 
 export function addCompletionCommand(program: Command, deps: CliDeps): void {
+  addExamples(program, [
+    'skein completion bash > ~/.local/share/bash-completion/completions/skein',
+    'skein completion fish > ~/.config/fish/completions/skein.fish',
+  ])
   program
     .command('completion')
     .description('generate a shell completion script; for zsh, add this to ~/.zshrc: source <(skein completion zsh)')

@@ -12,6 +12,7 @@ import type { RestoredCluster } from '../../../../peer/offline/restore.js'
 import { addSharedOptions, formatOption, type WithSession } from '../../command.js'
 import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { noPassphrase, passphraseOf } from '../../passphrase.js'
 import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
@@ -20,6 +21,20 @@ import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
 import { addSkipFlags } from './restore-flags.js'
 
 export function addBackupCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein backup cluster.backup',
+    'skein backup --to s3://backups/shop',
+    "skein backups schedule s3://backups/shop --cron '0 3 * * *'",
+    'skein backups ls s3://backups/shop',
+    'skein backups verify s3://backups/shop',
+    'skein backups files s3://backups/shop shop_uploads',
+    'skein backups get s3://backups/shop shop_uploads invoices/42.pdf',
+    'skein backups resume',
+    'skein backups unschedule',
+    'skein backups pin BACKUP_NAME',
+    'skein backups unpin BACKUP_NAME',
+    'skein restore cluster.backup --dir restored',
+  ])
   const passphrase = 'reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin'
   addSharedOptions(
     program

@@ -2,17 +2,20 @@
  * `skein image`: pushes, lists and removes the images that the cluster stores itself, so that nodes can run them without a
  * registry.
  */
+
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import type { StoredImage } from '../../../../protocol/contract/data/stored-images.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { age, type Column } from '../../print/print.js'
 import { transferView } from '../../print/transfer-view.js'
 import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 
 export function addImageCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein image push shop:1.2', 'skein image ls', 'skein image rm shop:1.2'])
   const image = program.command('image').description('manage images stored in the cluster')
   const add = (usage: string, description: string): Command => addSharedOptions(image.command(usage).description(description))
   add('push', 'upload an image from the local Docker engine to the cluster; only missing layers are uploaded')

@@ -1,4 +1,5 @@
 /** `skein secret` and `skein config`. Both kinds of "payload" have the same commands, except that only a config's data is shown. */
+
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
@@ -10,6 +11,7 @@ import type { Filter, List } from '../../../../protocol/contract/objects.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { collectPairs } from '../../flags.js'
+import { addExamples } from '../../help/examples.js'
 import { type Column, createdColumn, labelsColumn } from '../../print/print.js'
 import { fileReader } from '../../read-file.js'
 import type { CliSession } from '../../session.js'
@@ -52,6 +54,16 @@ const configResource: PayloadResource<Config> = {
 }
 
 export function addPayloadCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein config create nginx-1 nginx.conf',
+    'skein config ls',
+    'skein config inspect nginx-1',
+    'skein config rm nginx-1',
+    'skein secret create db-password-1 password.txt',
+    'skein secret ls',
+    'skein secret inspect db-password-1',
+    'skein secret rm db-password-1',
+  ])
   addResourceCommands(program, withSession, secretResource)
   addResourceCommands(program, withSession, configResource)
 }

@@ -14,6 +14,7 @@ import type { RebuildEvent, VolumePlacement } from '../../../../protocol/contrac
 import { addSharedOptions, type WithSession } from '../../command.js'
 import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { amountText } from '../../print/transfer-progress.js'
 import type { CliSession } from '../../session.js'
 import { hasEnded } from '../compose/deployed.js'
@@ -62,6 +63,7 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
 }
 
 export function addRehearsalCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, ['skein rehearsal start shop_db', 'skein rehearsal end'])
   const group = program.command('rehearsal').description('manage a test restore (a cluster restored with --rehearse)')
   addSharedOptions(
     group

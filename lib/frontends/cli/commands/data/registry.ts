@@ -1,14 +1,21 @@
 /** `skein registry`: stores credentials for private image registries in the cluster, so that every node can pull from them. */
+
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { textOfStdin } from '../../../../base/text/decode-text.js'
 import type { Registry } from '../../../../protocol/contract/data/images.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { age, type Column, printable } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
 
 export function addRegistryCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein registry login registry.example.com --username ci --password-stdin',
+    'skein registry ls',
+    'skein registry logout registry.example.com',
+  ])
   const registry = program.command('registry').description('manage credentials for private image registries')
   const add = (usage: string, description: string): Command => addSharedOptions(registry.command(usage).description(description))
   const host = ['[registry]', 'registry host and port', 'docker.io'] as const

@@ -2,12 +2,14 @@
  * `skein volume`: lists, inspects, binds and removes volumes. A volume is "bound" to the node that has its data, and its tasks
  * run there.
  */
+
 import type { Command } from 'commander'
 import { formatMemory } from '../../../../base/text/size-text.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import type { Volume } from '../../../../protocol/contract/data/volumes.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import type { Column } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
 import { removeEach } from '../remove-each.js'
@@ -15,6 +17,23 @@ import { withVolumeName } from './volume-name.js'
 import { addTransferCommands } from './volume-transfers.js'
 
 export function addVolumeCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein volume ls',
+    'skein volume snapshot create shop_db --to h2',
+    'skein volume move shop_db --to h3',
+    'skein volume inspect shop_db',
+    'skein volume bind shop_db h1',
+    'skein volume transfers',
+    'skein volume snapshot ls shop_db',
+    'skein volume snapshot rm SNAPSHOT_ID',
+    'skein volume snapshot pin SNAPSHOT_ID',
+    'skein volume snapshot unpin SNAPSHOT_ID',
+    'skein volume restore shop_db --from s3://backups/shop',
+    'skein volume restore shop_db --from s3://backups/shop --as old_db',
+    'skein volume export shop_db db.tar',
+    'skein volume import shop_db db.tar',
+    'skein volume rm shop_db',
+  ])
   const volume = program.command('volume').description('manage volumes and their snapshots')
   const add = (usage: string, description: string): Command => addSharedOptions(volume.command(usage).description(description))
   add('ls', 'list volumes')

@@ -2,16 +2,25 @@
  * `skein job`: lists, runs, suspends and resumes jobs. A job is a service whose tasks run to completion, once or on a cron
  * schedule. A "run" is one execution, and restarting the service starts a new one.
  */
+
 import { type Command, Option } from 'commander'
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import type { PastRun, Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { type Column, durationText } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
 import { type WaitFlags, waitFor } from './service-wait.js'
 
 export function addJobCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein job ls',
+    'skein job run report',
+    'skein job runs report',
+    'skein job suspend report',
+    'skein job resume report',
+  ])
   const job = program.command('job').description('manage jobs: services that run to completion, once or on a schedule')
   const add = (usage: string, description: string): Command => addSharedOptions(job.command(usage).description(description))
   add('ls', 'list the jobs with their state, last success and next run')

@@ -12,12 +12,21 @@ import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { Canary, Service } from '../../../../protocol/contract/service-state.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { age, type Column, printable } from '../../print/print.js'
 import { reportRollback } from '../../print/rollback-report.js'
 import type { CliSession } from '../../session.js'
 import { showWait, type WaitFlags, waitFor } from './service-wait.js'
 
 export function addRolloutCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein rollout status web --wait',
+    'skein rollout promote web',
+    'skein rollout abort web',
+    'skein rollout history web',
+    'skein rollout pause web',
+    'skein rollout resume web',
+  ])
   const rollout = program.command('rollout').description('manage rolling updates and canary deployments')
   const add = (usage: string, description: string): Command => addSharedOptions(rollout.command(usage).description(description))
   add('status <service>', 'show the phase, progress, deadline and reason of a rollout')

@@ -2,6 +2,7 @@
  * Registers `skein service …` and `skein run`, and implements the simpler subcommands: `ls`, `ps`, `inspect`, `endpoints`,
  * `scale`, `restart`, `rm` and `logs`.
  */
+
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { formatHostPort } from '../../../../base/host-port.js'
@@ -17,6 +18,7 @@ import { addSharedOptions, allNamespacesOption, type WithSession } from '../../c
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count, planVersion } from '../../flags.js'
+import { addExamples } from '../../help/examples.js'
 import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
 import { progressOptions } from '../../print/progress.js'
@@ -39,6 +41,27 @@ import { type AwaitedChange, type WaitFlags, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
 export function addServiceCommands(program: Command, withSession: WithSession, context: FlagContext): void {
+  addExamples(program, [
+    'skein run nginx --name web --publish 8080:80',
+    'skein service ls',
+    'skein service logs web --follow',
+    'skein service scale web=5',
+    'skein service create --name web --replicas 3 -- node server.js',
+    'skein service update web --env-add LOG=debug',
+    'skein service run web -- node migrate.js',
+    'skein service hold web --for 10s',
+    'skein service release web',
+    'skein service ps web',
+    'skein service inspect web',
+    'skein service endpoints web',
+    'skein service autoscale web --min 1 --max 10 --rps 50',
+    'skein service stop web',
+    'skein service start web',
+    'skein service restart web',
+    'skein service rebalance web --plan',
+    'skein service rollback web',
+    'skein service rm web',
+  ])
   const service = program.command('service').description('manage services')
   const add = (usage: string, description: string): Command => addSharedOptions(service.command(usage).description(description))
   const create = service.command('create').description('create a service and wait until it is running')

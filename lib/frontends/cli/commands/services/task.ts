@@ -2,6 +2,7 @@
  * `skein task …`: lists, inspects and explains tasks, and shows their logs. A task is one attempt to run a replica (a slot) of a
  * service. Other commands reuse the task table's columns.
  */
+
 import type { Command } from 'commander'
 import { isFailing } from '../../../../model/spec/health.js'
 import type { TaskState } from '../../../../model/tasks/task.js'
@@ -9,12 +10,22 @@ import { workingDirNote } from '../../../../model/tasks/task-status.js'
 import type { Task, Why } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { addExamples } from '../../help/examples.js'
 import { age, type Column, printable } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
 import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
 import { addTaskAccessCommands } from './task-access.js'
 
 export function addTaskCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein task ls --service web',
+    'skein task why web.1',
+    'skein task cp web.1:/etc/nginx ./nginx',
+    'skein task exec --interactive --tty web.1 -- sh',
+    'skein task inspect web.1',
+    'skein task logs web.1 --tail 50',
+    'skein task stats web.1',
+  ])
   const task = program.command('task').description('manage tasks: the containers and processes that run service replicas')
   const add = (usage: string, description: string): Command => addSharedOptions(task.command(usage).description(description))
   add('ls', 'list tasks')

@@ -1,12 +1,14 @@
 /**
  * Registers `skein stack …` and `skein deploy`, and implements the subcommands that only list things: `ls`, `ps` and `services`.
  */
+
 import { type Command, Option } from 'commander'
 import { stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { collectValues, count, planVersion } from '../../flags.js'
+import { addExamples } from '../../help/examples.js'
 import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
 import type { CliSession } from '../../session.js'
@@ -24,6 +26,26 @@ import { servicesOf } from './stack-services.js'
 import { addStackStopCommands } from './stack-stop.js'
 
 export function addStackCommands(program: Command, withSession: WithSession): void {
+  addExamples(program, [
+    'skein deploy',
+    'skein deploy shop --compose-file compose.yaml --prune',
+    'skein stack deploy --compose-file compose.yaml shop',
+    'skein stack history shop',
+    'skein stack follow shop --release 12',
+    'skein stack rollback shop --to 3',
+    'skein stack move shop --to h2',
+    'skein stack config --compose-file compose.yaml',
+    'skein stack plan shop --exit-code',
+    'skein stack export shop --kubernetes > shop.yaml',
+    'skein stack stop shop web',
+    'skein stack start shop',
+    'skein stack restart shop',
+    'skein stack logs --follow shop web',
+    'skein stack ls',
+    'skein stack ps shop',
+    'skein stack services shop',
+    'skein stack rm shop',
+  ])
   const stack = program.command('stack').description('manage stacks: groups of services deployed from Compose files')
   const add = (usage: string, description: string): Command => addSharedOptions(stack.command(usage).description(description))
   const yes = ['-y, --yes', 'has no effect; only skein deploy prompts for confirmation'] as const
