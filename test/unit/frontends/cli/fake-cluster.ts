@@ -6,7 +6,6 @@ import type { Clock } from '../../../../lib/base/clock.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { type ClientDeps, callsOver } from '../../../../lib/control/client/calls.js'
-import type { PlainServices } from '../../../../lib/control/client/services.js'
 import { workflowsOver } from '../../../../lib/control/client/workflows.js'
 import { diagnose } from '../../../../lib/features/problems/doctor/doctor.js'
 import { stacksClient } from '../../../../lib/features/stacks/client.js'
@@ -185,7 +184,8 @@ function needsPeers(): never {
 
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
-  const [caller, faked] = [fakeCaller(state, () => deps), fakeMembers(state)]
+  const caller = fakeCaller(state, () => deps)
+  const faked = withFakes(clusterOver(caller, clock), fakeMembers(state))
   const deps: ClientDeps = {
     ...callsOver(caller, clock, new OptionWarnings(silentLogger)),
     logger: silentLogger,
@@ -196,7 +196,6 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   // Starts from the real client, and replaces its basic calls with fakes. Multi-step operations, such as a deploy, are the real
   // code running on those fakes.
   const cluster: Cluster = {
-    ...clusterOver(caller, clock),
     ...faked,
     ...workflowsOver(deps, faked.services),
     ...stacksClient(deps),
@@ -211,6 +210,17 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
     cron: needsPeers,
   }
   return cluster
+}
+
+type Fakes = { [Name in keyof Cluster]?: Cluster[Name] extends CallableFunction ? Cluster[Name] : Partial<Cluster[Name]> }
+
+/** A method without a fake stays real, and so fails with the name of the RPC that `fakeCaller` lacks. */
+function withFakes(real: Cluster, fakes: Fakes): Cluster {
+  const members = Object.entries(fakes).map(([name, fake]) => [
+    name,
+    typeof fake === 'function' ? fake : { ...real[name as keyof Cluster], ...fake },
+  ])
+  return { ...real, ...Object.fromEntries(members) }
 }
 
 /** Handles the RPCs of the real client methods, which are used wherever `fakeMembers` has no replacement. */
@@ -239,7 +249,7 @@ function fakeCaller(state: FakeState, deps: () => ClientDeps): ControlCaller {
   }
 }
 
-function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { readonly services: PlainServices } {
+function fakeMembers(state: FakeState): Fakes {
   const recordCall = (method: string, ...args: readonly unknown[]): void => {
     state.calls.push({ method, args })
     const failure = state.failures.get(method)
@@ -259,38 +269,15 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     yield* state.logLines?.() ?? state.logs
   }
   return {
-    blobs: { put: needsPeers, missing: needsPeers },
-    why: needsPeers,
-    access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
-    audit: needsPeers,
     namespaces: {
-      contents: needsPeers,
       check: async () => [],
-      create: needsPeers,
-      get: needsPeers,
-      list: needsPeers,
-      update: needsPeers,
-      remove: needsPeers,
     },
     async *backup({ passphrase }) {
       recordCall('backup', passphrase)
       yield* state.backup
     },
     services: {
-      ensure: needsPeers,
       sendFiles: async (spec) => spec,
-      rollback: needsPeers,
-      pauseRollout: needsPeers,
-      rebalance: needsPeers,
-      planRebalance: needsPeers,
-      promoteRollout: needsPeers,
-      abortRollout: needsPeers,
-      hold: needsPeers,
-      release: needsPeers,
-      resumeRollout: needsPeers,
-      plan: needsPeers,
-      planAll: needsPeers,
-      apply: needsPeers,
       versions: async () => [],
       async create(spec) {
         recordCall('services.create', spec)
@@ -353,7 +340,6 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       processes: unmeasured,
       signal: unmeasured,
       statPath: unmeasured,
-      readArchive: needsPeers,
       writeArchive: unmeasured,
       addresses: unmeasured,
       async get(ref) {
@@ -521,7 +507,6 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       },
     },
     kv: {
-      onLost: needsPeers,
       async get(key, o) {
         recordCall('kv.get', key, o?.stale)
         return state.kv.get(key)
@@ -540,18 +525,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
           for (const [key, entry] of state.kv) if (key.startsWith(prefix)) yield { key, ...entry }
         },
       }),
-      read: needsPeers,
-      watch: needsPeers,
-      transaction: needsPeers,
-      increment: needsPeers,
-      getText: needsPeers,
-      getJson: needsPeers,
-      putJson: needsPeers,
-      touch: needsPeers,
     },
-    broadcast: needsPeers,
-    subscribe: needsPeers,
-    events: needsPeers,
     async *watch() {},
     async *follow(goals, o) {
       recordCall('follow', goals, o)
@@ -569,7 +543,6 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
         }
       }
     },
-    webhook: { set: needsPeers, get: needsPeers, test: needsPeers, remove: needsPeers },
     async problems() {
       recordCall('problems')
       return { items: state.problems, omitted: 0, stale: state.stale }
