@@ -11,12 +11,12 @@ export {
   type ErrorCode,
   type ErrorDetail,
   isSkeinError,
-  type Logger,
   type OtherClusterReason,
   type PortInUseReason,
   type PreconditionReason,
   SkeinError,
-} from './base/index.js'
+} from './base/errors.js'
+export type { Logger } from './base/logger.js'
 export type { AnySnapshot, SnapshotChunks } from './base/machines/snapshot-chunks.js'
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
@@ -94,23 +94,14 @@ export type {
 } from './model/traffic/route-options.js'
 export type { WarningCode, WarningListener, WarningOptions } from './model/warning.js'
 export type { ClientOptions } from './peer/client/connect.js'
+export { type ConnectOptions, connect } from './peer/connect.js'
+export { createPeer } from './peer/create-peer.js'
 export {
-  type ConnectOptions,
-  connect,
-  createPeer,
-  type Dashboard,
   type DashboardAccess,
   type DashboardHandler,
   type DashboardHandlerOptions,
   dashboardHandler,
-  type Metrics,
-  type Peer,
-  type PeerEvents,
-  type PeerOptions,
-  queueMetrics,
-  type ServedDashboard,
-  serveDashboard,
-} from './peer/index.js'
+} from './peer/dashboard-handler.js'
 export {
   type RestoredCluster,
   type RestoreOptions,
@@ -118,8 +109,12 @@ export {
   restoreBackup,
   restoreRun,
 } from './peer/offline/index.js'
+export type { PeerOptions } from './peer/options.js'
+export { queueMetrics } from './peer/queue-metrics.js'
+export { type ServedDashboard, serveDashboard } from './peer/serve-dashboard.js'
 export type { LeaveOptions, StopOptions } from './peer/stopping/stop-options.js'
 export type { ThreadOptions } from './peer/thread-options.js'
+export type { Dashboard, Metrics, Peer, PeerEvents } from './peer/types.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './protocol/contract/access.js'
 export type { CacheSettings, CacheStatus, Caches, CacheUsage } from './protocol/contract/apps/cache.js'
 export type { LinkedJobs } from './protocol/contract/apps/job-flows.js'

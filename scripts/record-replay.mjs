@@ -26,7 +26,9 @@ assert(scope, `name a built checkout of release ${Object.keys(scopes).join(' or 
 const replay = 'test/cluster/protocol/store/replay.js'
 cpSync(join(root, 'dist', replay), join(dist, replay))
 const { replayDirectory, replayEntries } = await load(replay)
-const { applyCommand, decodeCommand, encodeCommand, Tables } = await load('lib/protocol/store/index.js')
+const { applyCommand } = await load('lib/protocol/store/apply.js')
+const { decodeCommand, encodeCommand } = await load('lib/protocol/store/command-codec.js')
+const { Tables } = await load('lib/protocol/store/tables.js')
 // Releases before 0.9.0 have this function under another name and path.
 const resolveServiceOps =
   releaseLevel < 9

@@ -1,4 +1,4 @@
-import type { RunnerStateMachine as StateMachine } from '../../lib/raft/index.js'
+import type { StateMachine } from '../../lib/raft/runner/index.js'
 
 /** Marks a grow command. No key has this length, so the inner machine's commands never match. */
 const growMark = 0xffff

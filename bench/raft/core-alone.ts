@@ -1,5 +1,5 @@
 /** The core without disk, network or state machine: three replicas in one thread, proposals in, committed entries out. A process of its own. */
-import { APPEND_THREAD, APPLY_THREAD, MemoryStorage, type Message, RawNode } from '../../lib/raft/index.js'
+import { APPEND_THREAD, APPLY_THREAD, MemoryStorage, type Message, RawNode } from '../../lib/raft/core/index.js'
 import { valueBytes } from './target.js'
 
 export interface CoreResult {

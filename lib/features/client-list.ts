@@ -4,7 +4,7 @@
  */
 
 import type { ClientDeps } from '../control/client/calls.js'
-import type { CoreClientHooks } from '../control/client/index.js'
+import type { CoreClientHooks } from '../control/client/cluster.js'
 import { backupClient } from './backup/client.js'
 import { blobsClient } from './blobs/client.js'
 import { cacheClient } from './cache/client.js'

@@ -1,7 +1,7 @@
 /** The manager's side of every feature. It loads whole with the manager, because an upgrade may replace the files later. */
 
 import { type CompleteFeatures, type FeatureDeps, featureList } from '../control/manager/feature-list.js'
-import type { Manager } from '../control/manager/index.js'
+import type { Manager } from '../control/manager/manager.js'
 import type { AcmeOptions } from '../model/traffic/http-route.js'
 import type { PeerReportFetcher } from '../protocol/contract/insight/bug-report.js'
 import type { BlobStoreCaller } from '../protocol/contract/peers/blob-store.js'

@@ -5,10 +5,4 @@
  * May import: base, wire. Must never know: who stores or sends them.
  * @module
  */
-
-export { checkClusterSettings, defaultClusterSettings } from './cluster.js'
-export type { Access } from './nodes/access.js'
-export { checkLabels, checkNodeDescription, checkNodeName } from './nodes/check-node.js'
-export { replicasMax } from './spec/mode.js'
-export { checkName, resolveServiceSpec } from './spec/resolve-service.js'
-export { canAdvance, isTerminal, parseTaskId, taskId, taskStateRank, taskStates } from './tasks/task.js'
+export {}

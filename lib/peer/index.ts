@@ -5,16 +5,4 @@
  * May import: all lower layers. Must never know: the command line.
  * @module
  */
-export { type ConnectOptions, connect } from './connect.js'
-export { createPeer } from './create-peer.js'
-export {
-  type DashboardAccess,
-  type DashboardHandler,
-  type DashboardHandlerOptions,
-  dashboardHandler,
-} from './dashboard-handler.js'
-export type { PeerOptions } from './options.js'
-export { createPeerOver } from './peer.js'
-export { queueMetrics } from './queue-metrics.js'
-export { type ServedDashboard, serveDashboard } from './serve-dashboard.js'
-export type { Dashboard, Metrics, Peer, PeerEvents } from './types.js'
+export {}

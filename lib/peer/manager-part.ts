@@ -6,9 +6,10 @@
 
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
-import type { Storage } from '../base/storage/index.js'
+import type { Storage } from '../base/storage/storage.js'
 import { systemRandom } from '../base/system.js'
-import { Manager, type ManagerOptions } from '../control/manager/index.js'
+import { Manager } from '../control/manager/manager.js'
+import type { ManagerOptions } from '../control/manager/options.js'
 import type { OwnMachines } from '../features/machines/index.js'
 import { type FullManager, managerFeatures } from '../features/manager-list.js'
 import type { UsageSources } from '../features/usage/usage-watch.js'

@@ -6,26 +6,4 @@
  * May import: base, wire, raft/core, raft/wal, raft/runner, raft/autopilot. Must never know: services, tasks, links.
  * @module
  */
-
-export {
-  APPEND_THREAD,
-  APPLY_THREAD,
-  type ConfChange,
-  type ConfState,
-  MemoryStorage,
-  type Message,
-  type RaftId,
-  type RaftOptions,
-  RawNode,
-} from './core/index.js'
-export { Raft, type RaftPeerOptions, type RaftPeerStatus } from './raft.js'
-export {
-  RaftRunner,
-  type RaftRunnerMetrics,
-  type RaftRunnerStatus,
-  type RaftTransport,
-  type StateMachine as RunnerStateMachine,
-  type Summary,
-} from './runner/index.js'
-export type { StateMachine } from './typed-machine.js'
-export { RaftDisk, type WalBatch } from './wal/index.js'
+export {}

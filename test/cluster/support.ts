@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
 import type { Peer, PeerOptions } from '../../lib/index.js'
-import { createPeerOver } from '../../lib/peer/index.js'
+import { createPeerOver } from '../../lib/peer/peer.js'
 import { eventuallyBy } from '../support/eventually.js'
 import { freePort } from '../support/ports.js'
 

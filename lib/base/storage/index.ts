@@ -5,11 +5,4 @@
  * May import: base. Must never know: what the bytes mean, who reads them, that this is a cluster.
  * @module
  */
-
-export * from './atomic-file.js'
-export * from './disk-full.js'
-export * from './emptied.js'
-export * from './keyspace.js'
-export * from './level-storage.js'
-export * from './memory-storage.js'
-export * from './storage.js'
+export {}

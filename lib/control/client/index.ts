@@ -6,4 +6,4 @@
  * May import: base, model, security, contract, transport. Must never know: features, how a method is carried out.
  * @module
  */
-export { type CoreClientHooks, coreMembers } from './cluster.js'
+export {}

@@ -6,7 +6,7 @@
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServiceBudget } from '../../protocol/contract/peers/session.js'
-import type { RecordChange } from '../../protocol/store/index.js'
+import type { RecordChange } from '../../protocol/store/watch/changes.js'
 
 export class BudgetSource {
   /** A change gives a new list, so readers compare by identity. */

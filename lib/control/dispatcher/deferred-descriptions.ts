@@ -9,7 +9,7 @@ import { levelOf } from '../../model/level.js'
 import { descriptionAtLevel } from '../../model/nodes/check-node.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
 import type { Op } from '../../protocol/store/command.js'
-import type { Store } from '../../protocol/store/index.js'
+import type { Store } from '../../protocol/store/store.js'
 import type { WorkerSessions } from './sessions.js'
 
 type RecordStatus = (status: Extract<Op, { op: 'node.status' }>) => Promise<void>

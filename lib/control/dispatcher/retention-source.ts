@@ -5,8 +5,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ContainerRetention, RetentionUpdate } from '../../model/stacks/container-reuse.js'
-import type { RecordChange } from '../../protocol/store/index.js'
 import type { StoreView } from '../../protocol/store/view.js'
+import type { RecordChange } from '../../protocol/store/watch/changes.js'
 import { retentionOf } from './retention.js'
 
 /**

@@ -3,7 +3,7 @@
  * reports exist only in the leader's memory, so they cannot be read from the replicated store.
  */
 import { isTerminal } from '../../model/tasks/task.js'
-import type { Store } from '../../protocol/store/index.js'
+import type { Store } from '../../protocol/store/store.js'
 import { describeReason, pendingReasonOf } from '../../scheduler/index.js'
 import { awaitsPredecessor, isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import type { FeatureDeps } from './feature-list.js'

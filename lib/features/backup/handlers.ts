@@ -11,7 +11,7 @@ import type { PassphraseKey } from '../../protocol/security/index.js'
 import { blobUses } from '../../protocol/store/resources/blob/queries.js'
 import type { StoreRow } from '../../protocol/store/rows.js'
 import type { Store } from '../../protocol/store/store.js'
-import { fetchPieces } from '../blobs/index.js'
+import { fetchPieces } from '../blobs/fetch.js'
 import { blobLocationFor } from '../blobs/leader/deps.js'
 import { backupWithCopies, type CopyPart } from './index.js'
 

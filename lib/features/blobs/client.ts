@@ -7,7 +7,8 @@ import { shortDigest } from '../../model/data/blob.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/data/blobs.js'
-import { type BlobSource, sendBlobs, sourceOfBytes, sourceOfFile, type UploadSource } from './index.js'
+import { type BlobSource, sendBlobs, type UploadSource } from './send.js'
+import { sourceOfBytes, sourceOfFile } from './sources.js'
 
 /** The timeout of each call of an upload. A new leader first reads everything uploaded so far, which may be gigabytes. */
 export const stepMs = 300_000

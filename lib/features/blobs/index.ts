@@ -4,9 +4,4 @@
  * the key only for the blobs of its own tasks.
  * @module
  */
-
-export { BlobStore } from './blob-store.js'
-export { fetchBlob, fetchPieces, taskBlobs } from './fetch.js'
-export { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealedSizeOf, sealPiece } from './pieces.js'
-export { type BlobSource, sendBlobs, type UploadSource } from './send.js'
-export { sourceOfBytes, sourceOfFile } from './sources.js'
+export {}

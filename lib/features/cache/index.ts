@@ -3,6 +3,4 @@
  * not in the Raft log, so any of them may be evicted, and a new leader starts empty.
  * @module
  */
-
-export { createCache } from './cache.js'
-export type { Cache } from './types.js'
+export {}

@@ -4,4 +4,4 @@
  * unreachable, its lease ends and a waiting process takes over.
  * @module
  */
-export { Coordinator } from './coordinator.js'
+export {}

@@ -15,7 +15,7 @@ import { fitOf } from '../../runtime/drivers/docker/images/image-platform.js'
 import { hasContainerdStore, inspectImage } from '../../runtime/drivers/docker/images/image-requests.js'
 import { type SavedVariant, saveImage } from '../../runtime/drivers/docker/images/image-save.js'
 import { failureOf, uploadBlobs } from '../blobs/client.js'
-import { sourceOfFile } from '../blobs/index.js'
+import { sourceOfFile } from '../blobs/sources.js'
 
 export async function pushImage(calls: ClientCalls, image: string, o: PushOptions = {}): ReturnType<Images['push']> {
   rejectUnknownOptions('images.push', o, ['socket', 'platform', 'onProgress'], sharedOptions)

@@ -5,7 +5,4 @@
  * May import: base, storage, model, security, overlay/transport, drivers. Must never know: tap.
  * @module
  */
-
-export { testDriver } from './driver-suite.js'
-export { ManualClock } from './manual-clock.js'
-export type { SuiteTest } from './suite-test.js'
+export {}

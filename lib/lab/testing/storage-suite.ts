@@ -1,5 +1,5 @@
 import { isSkeinError } from '../../base/errors.js'
-import type { Entry, Range, Storage, Write } from '../../base/storage/index.js'
+import type { Entry, Range, Storage, Write } from '../../base/storage/storage.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
 

@@ -4,6 +4,8 @@
  * highest row version `max`, and the version `gc` up to which deletions were purged. A delta carries an owner's rows with
  * versions in (from, to]. Decoding treats all input as untrusted.
  */
+
+import { decode, encode } from '../../base/wire/codec.js'
 import {
   array,
   badMessage,
@@ -18,7 +20,6 @@ import {
   tagged,
   transform,
 } from '../../base/wire/decode.js'
-import { decode, encode } from '../../base/wire/index.js'
 import { bucketCount, hashBytes } from './buckets.js'
 import { type Delta, deltaBytes, type GossipRow, type KeyspaceSummary } from './keyspace.js'
 

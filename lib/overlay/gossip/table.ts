@@ -3,8 +3,9 @@
  * left are hidden.
  */
 import { isSkeinError } from '../../base/errors.js'
+import { decode, encode } from '../../base/wire/codec.js'
 import type { Reader } from '../../base/wire/decode.js'
-import { decode, encode, read } from '../../base/wire/index.js'
+import { read } from '../../base/wire/decode.js'
 import type { GossipScope } from './gossip-scope.js'
 import type { RowChange } from './keyspace.js'
 import { rowMaxBytes } from './messages.js'

@@ -1,7 +1,7 @@
 /** Big-endian binary readers and writers for the packets of the SWIM failure detector. */
 import { assert } from '../../base/assert.js'
 import type { NodeId } from '../../base/ids.js'
-import { badMessage } from '../../base/wire/index.js'
+import { badMessage } from '../../base/wire/decode.js'
 
 const alphabet = '0123456789abcdefghijklmnopqrstuvwxyz'
 const digits = new Map([...alphabet].map((character, digit) => [character.charCodeAt(0), digit]))

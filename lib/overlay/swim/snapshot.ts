@@ -1,6 +1,6 @@
 /** Saves and restores the SWIM failure detector's member list, so that a restarted peer knows whom to contact. */
 import { type NodeId, parseNodeId } from '../../base/ids.js'
-import { array, bytes, natural, object, oneOf, optional, read, string } from '../../base/wire/index.js'
+import { array, bytes, natural, object, oneOf, optional, read, string } from '../../base/wire/decode.js'
 import type { MemberRecord, MemberState } from './member.js'
 import { Roster } from './member-table.js'
 import type { SupportedLanes } from './options.js'

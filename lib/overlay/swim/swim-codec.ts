@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.js'
 import { parseHostPort } from '../../base/host-port.js'
 import type { NodeId } from '../../base/ids.js'
-import { badMessage } from '../../base/wire/index.js'
+import { badMessage } from '../../base/wire/decode.js'
 import { ByteReader, ByteWriter } from './byte-buffer.js'
 import { type Coordinate, coordinateMaxMs, dimensions } from './coordinate.js'
 import {

@@ -2,10 +2,13 @@
  * The handshake that turns a TLS connection into a link: an authenticated connection to a peer or client, with an agreed wire
  * version. The dialler is the end that connected, and the acceptor the end that listened.
  */
+
 import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import { firstReleaseOf, releaseVersion } from '../../base/version.js'
-import * as wire from '../../base/wire/index.js'
+import { decode, encode } from '../../base/wire/codec.js'
+import * as wire from '../../base/wire/decode.js'
+import { unagreedVersion } from '../../base/wire/frame.js'
 import { certificateMaxBytes, chainMax, type Identity, type LinkRole, type LinkSide } from '../../protocol/security/index.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 
@@ -106,7 +109,7 @@ export class Handshake {
   readonly #side: LinkSide
   readonly #self: LocalEnd
   #waitsFor: 'hello' | Message['type'] = 'hello'
-  #version = wire.unagreedVersion
+  #version = unagreedVersion
   #established: EstablishedHandshake | undefined
 
   constructor(side: LinkSide, self: LocalEnd) {
@@ -128,7 +131,7 @@ export class Handshake {
     assert(this.#waitsFor !== 'refuse', 'nothing is received after the outcome')
     try {
       if (this.#waitsFor === 'hello') return this.#onHello(payload)
-      const message = readMessage(wire.decode(payload, messageMaxBytes), 'handshake')
+      const message = readMessage(decode(payload, messageMaxBytes), 'handshake')
       if (message.type === 'refuse') return this.#onRefuse(message)
       if (message.type !== this.#waitsFor) throw wire.badMessage('handshake.type', this.#waitsFor, message.type)
       switch (message.type) {
@@ -171,7 +174,7 @@ export class Handshake {
 
   #onAnswer(theirs: Extract<Message, { type: 'answer' }>): HandshakeStep {
     const rejection = this.#identifyAndAdmit(theirs, this.#self.purpose)
-    return rejection ?? { send: [wire.encode({ type: 'ready' })], outcome: this.#known() }
+    return rejection ?? { send: [encode({ type: 'ready' })], outcome: this.#known() }
   }
 
   /** Identifies and admits the other end. Returns a step only to refuse it. */
@@ -252,14 +255,14 @@ export class Handshake {
 
   #wait(next: Message['type'], message?: Message): HandshakeStep {
     this.#waitsFor = next
-    return { send: message === undefined ? [] : [wire.encode(message)] }
+    return { send: message === undefined ? [] : [encode(message)] }
   }
 
   /** @param proof authenticates the rejection. Omit it for unauthenticated peers. */
   #fail(error: SkeinError, forThem: SkeinError = error, proof?: Proof): HandshakeStep {
     this.#waitsFor = 'refuse'
     const rejection = { type: 'refuse', ...errorToWire(forThem), ...(proof && { proof }) }
-    return { send: [wire.encode(rejection)], outcome: { type: 'failed', error } }
+    return { send: [encode(rejection)], outcome: { type: 'failed', error } }
   }
 }
 

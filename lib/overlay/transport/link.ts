@@ -6,8 +6,8 @@
 import { SkeinBug } from '../../base/assert.js'
 import type { SharedIntervals } from '../../base/async/shared-intervals.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { badFrame } from '../../base/wire/frame.js'
-import { channels, FrameAssembler, type LinkFrame, type MessageChannel, type RaftLane, readFrame } from '../../base/wire/index.js'
+import { channels, type MessageChannel, type RaftLane } from '../../base/wire/channels.js'
+import { badFrame, FrameAssembler, type LinkFrame, readFrame } from '../../base/wire/frame.js'
 import { authorize, authorizeOutgoing } from '../../protocol/contract/authorize.js'
 import {
   type Credentials,

@@ -5,7 +5,8 @@
  */
 import { BoundedQueue } from '../../base/async/bounded-queue.js'
 import { SkeinError } from '../../base/errors.js'
-import { channels, framePayloadMaxBytes, framePieceMinBytes, framesOf, type LinkChannel } from '../../base/wire/index.js'
+import { channels, type LinkChannel } from '../../base/wire/channels.js'
+import { framePayloadMaxBytes, framePieceMinBytes, framesOf } from '../../base/wire/frame.js'
 import { CongestionWindow } from './congestion-window.js'
 import type { Connection } from './transport.js'
 

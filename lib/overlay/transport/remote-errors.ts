@@ -1,6 +1,6 @@
 import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
 import { firstReleaseOf } from '../../base/version.js'
-import { encode } from '../../base/wire/index.js'
+import { encode } from '../../base/wire/codec.js'
 import { hasUpgradeAdvice, upgradeAdvice, upgradedDetail } from '../../model/legacy-text/errors.js'
 import { linkMethods } from '../../protocol/contract/authorize.js'
 

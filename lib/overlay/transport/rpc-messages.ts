@@ -1,5 +1,8 @@
 import { unreachable } from '../../base/assert.js'
-import { badMessage, channels, decode, encodeBorrowed, natural, string, type ValueCounter } from '../../base/wire/index.js'
+import { channels } from '../../base/wire/channels.js'
+import { decode, encodeBorrowed } from '../../base/wire/codec.js'
+import { badMessage, natural, string } from '../../base/wire/decode.js'
+import type { ValueCounter } from '../../base/wire/scan.js'
 
 /** The kind of call: `call` has one response, `stream` returns a stream of items, and `up` uploads chunks and has one response. */
 export type CallMode = 'call' | 'stream' | 'up'

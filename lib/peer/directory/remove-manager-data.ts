@@ -1,4 +1,4 @@
-import type { Storage } from '../../base/storage/index.js'
+import type { Storage } from '../../base/storage/storage.js'
 import { forgetTables } from '../../protocol/store/forget-tables.js'
 import { removeRaftDir, type StateDir } from './state-dir.js'
 

@@ -1,4 +1,4 @@
-import type { Storage } from '../../base/storage/index.js'
+import type { Storage } from '../../base/storage/storage.js'
 
 /** A view of `storage` whose `close` does nothing. The peer closes the real storage after all its users have stopped. */
 export function sharedStorage(storage: Storage): Storage {

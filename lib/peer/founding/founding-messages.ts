@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
-import { decode, encode } from '../../base/wire/index.js'
+import { decode, encode } from '../../base/wire/codec.js'
 import type { Access } from '../../model/nodes/access.js'
 import { checkLabels, checkNodeName } from '../../model/nodes/check-node.js'
 import type { Availability } from '../../model/nodes/node.js'

@@ -3,7 +3,7 @@
 import { isLagging, ticksPerSync } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
-import type { Summary } from '../../raft/index.js'
+import type { Summary } from '../../raft/runner/index.js'
 import type { EventLoopLag } from './lag-meter.js'
 
 /** A running total of syncs, and of their seconds. */

@@ -3,7 +3,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import type { ManagerOptions } from '../../control/manager/index.js'
+import type { ManagerOptions } from '../../control/manager/options.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 
 export interface OwnRecordDeps {

@@ -9,7 +9,7 @@ import type { SkeinError } from '../../base/errors.js'
 import { isRejectionOf } from '../../control/client/connection/call-managers.js'
 import { fetchManagerAddresses } from '../../control/client/connection/join-requests.js'
 import type { SeedResolver } from '../../control/client/connection/seeds.js'
-import type { Manager } from '../../control/manager/index.js'
+import type { Manager } from '../../control/manager/manager.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.js'
 import { codeOf, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { rename, writeFile } from '../../base/storage/queued-files.js'
-import { decode, encode } from '../../base/wire/index.js'
+import { decode, encode } from '../../base/wire/codec.js'
 import { type MemberSnapshot, readSnapshot, type SwimEvent } from '../../overlay/swim/index.js'
 
 export interface MemberFileDeps {

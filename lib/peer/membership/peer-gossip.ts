@@ -28,7 +28,7 @@ import {
   taskRowOf,
   taskTable,
 } from '../../protocol/contract/peers/worker-rows.js'
-import type { Store } from '../../protocol/store/index.js'
+import type { Store } from '../../protocol/store/store.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import { PeerEndpoints } from '../discovery/endpoints.js'
 import { firstEpochOf, NetworkGossip } from '../discovery/network-gossip.js'

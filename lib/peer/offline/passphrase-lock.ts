@@ -3,7 +3,7 @@
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { LevelStorage } from '../../base/storage/index.js'
+import { LevelStorage } from '../../base/storage/level-storage.js'
 import { KeyStore } from '../../protocol/security/index.js'
 import { removeControlFile } from '../directory/control-file-location.js'
 import { preservingOwner } from '../directory/owner.js'

@@ -6,7 +6,7 @@
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
-import { writeFileAtomic } from '../../base/storage/index.js'
+import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import { systemClock } from '../../base/system.js'
 import { warnOfUnknownOptions } from '../../base/values/unknown-options.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'

@@ -14,7 +14,7 @@ import type { WarningListener, WarningOptions } from '../../model/warning.js'
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
-import type { Tables } from '../../protocol/store/index.js'
+import type { Tables } from '../../protocol/store/tables.js'
 import { thisHost } from '../host/system-info.js'
 import { checkedAs, generateNodeName } from '../options.js'
 

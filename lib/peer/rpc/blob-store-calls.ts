@@ -3,7 +3,7 @@
  * layers and uploaded files, stored under their digest.
  */
 import { type Clock, timerMaxMs } from '../../base/clock.js'
-import type { BlobStore } from '../../features/blobs/index.js'
+import type { BlobStore } from '../../features/blobs/blob-store.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import {
   type BlobStoreCaller,

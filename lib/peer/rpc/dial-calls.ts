@@ -4,7 +4,7 @@
  * and the results for other nodes, which a manager stores.
  */
 import { isOneOf, messageOf } from '../../base/errors.js'
-import type { Manager } from '../../control/manager/index.js'
+import type { Manager } from '../../control/manager/manager.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
 import {
   type DialRequest,

@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { ManagerOptions } from '../../control/manager/index.js'
+import type { ManagerOptions } from '../../control/manager/options.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
 import { wireNameOf } from '../../protocol/contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../protocol/contract/envelope.js'

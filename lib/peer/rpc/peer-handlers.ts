@@ -7,7 +7,7 @@
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { BlobStore } from '../../features/blobs/index.js'
+import type { BlobStore } from '../../features/blobs/blob-store.js'
 import type { FullManager } from '../../features/manager-list.js'
 import { oldManagerRejection } from '../../model/level.js'
 import { readProcessReport } from '../../model/nodes/voting.js'

@@ -1,7 +1,7 @@
 /** Validates untrusted RPC parameters. */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
-import { knownFields } from '../../base/wire/index.js'
+import { knownFields } from '../../base/wire/known-fields.js'
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readParameters<S extends v.GenericSchema>(schema: S, value: unknown): v.InferOutput<S> {

@@ -9,7 +9,7 @@ import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { sha256Hex } from '../../base/values/sha256.js'
 import { isRejectionOf } from '../../control/client/connection/call-managers.js'
-import type { Manager } from '../../control/manager/index.js'
+import type { Manager } from '../../control/manager/manager.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { type AssignmentPiece, joinPieces } from '../../protocol/contract/peers/assignment-pieces.js'
 import type {

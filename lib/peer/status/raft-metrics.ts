@@ -1,4 +1,4 @@
-import type { RaftRunnerMetrics, Summary } from '../../raft/index.js'
+import type { RaftRunnerMetrics, Summary } from '../../raft/runner/index.js'
 
 /** All other numeric metrics are counters. */
 const gauges: ReadonlySet<keyof RaftRunnerMetrics> = new Set([

@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
-import type { Manager } from '../../control/manager/index.js'
+import type { Manager } from '../../control/manager/manager.js'
 import type { Agent } from '../../runtime/agent/index.js'
 
 /** After this time the peer stops without a session, and the new leader learns of the stop from gossip. */

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
-import type { Manager } from '../../control/manager/index.js'
+import type { Manager } from '../../control/manager/manager.js'
 import type { LeaseRecord } from '../../model/apps/lease.js'
 import { unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'

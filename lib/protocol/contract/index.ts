@@ -6,4 +6,4 @@
  * May import: base, wire, model, security. Must never know: how a method is sent or carried out.
  * @module
  */
-export type { Client, Cluster } from './cluster.js'
+export {}

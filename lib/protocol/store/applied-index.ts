@@ -6,7 +6,8 @@
 
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
-import { makeKey, type Storage } from '../../base/storage/index.js'
+import { makeKey } from '../../base/storage/keyspace.js'
+import type { Storage } from '../../base/storage/storage.js'
 import { decode, encode } from '../../base/wire/codec.js'
 import { array, natural, read } from '../../base/wire/decode.js'
 import { forgetTables, tablesRoot } from './forget-tables.js'

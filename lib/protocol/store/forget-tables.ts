@@ -1,5 +1,6 @@
 import { compareBytes } from '../../base/bytes.js'
-import { keysUnder, type Storage, type Write } from '../../base/storage/index.js'
+import { keysUnder } from '../../base/storage/keyspace.js'
+import type { Storage, Write } from '../../base/storage/storage.js'
 
 /** The prefix of all keys that the store writes to local storage. */
 export const tablesRoot = 'store'

@@ -2,7 +2,7 @@
  * The contents of one write to Raft's write-ahead log, and their MessagePack encoding. The log consists of segment files, and
  * each full segment ends with a "seal" record.
  */
-import { badMessage } from '../../base/wire/index.js'
+import { badMessage } from '../../base/wire/decode.js'
 import type { ConfState, Entry, HardState } from '../core/state.js'
 import { confStateMaxBytes, entriesMaxBytes, packConfState, packEntries, unpackConfState, unpackEntries } from './entry-codec.js'
 import { Packer, type ScratchBuffer, scalarMaxBytes, Unpacker } from './msgpack.js'

@@ -5,7 +5,7 @@
  * Log and frames share the encoding, so an entry is encoded once. The leader copies the bytes of its first frame into other
  * frames and its log. A follower logs the bytes that it received.
  */
-import { badMessage } from '../../base/wire/index.js'
+import { badMessage } from '../../base/wire/decode.js'
 import type { ConfState, Entry, EntryType, RaftId } from '../core/state.js'
 import { type Packer, scalarMaxBytes, type Unpacker } from './msgpack.js'
 

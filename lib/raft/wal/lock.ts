@@ -1,7 +1,7 @@
 /** Locks a directory to one process. */
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { LevelStorage } from '../../base/storage/index.js'
+import { LevelStorage } from '../../base/storage/level-storage.js'
 
 /** Name of the lock, next to the log and snapshots. Its contents are irrelevant. */
 export const lockName = 'lock'

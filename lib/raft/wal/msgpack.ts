@@ -6,7 +6,7 @@
  */
 import { assert } from '../../base/assert.js'
 import type { SkeinError } from '../../base/errors.js'
-import { badMessage } from '../../base/wire/index.js'
+import { badMessage } from '../../base/wire/decode.js'
 
 /** Maximum encoded size of a number, list header or byte string header. */
 export const scalarMaxBytes = 9

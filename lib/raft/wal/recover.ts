@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
-import { diskFull } from '../../base/storage/index.js'
+import { diskFull } from '../../base/storage/disk-full.js'
 import { decodeRecordBody, type WalBatch } from './batch.js'
 import { readEntireFile, type WalFiles } from './files.js'
 import { type SegmentScan, scanRecords } from './record.js'

@@ -4,8 +4,9 @@
  */
 import { createHash } from 'node:crypto'
 import { encode } from '../../../lib/base/wire/codec.js'
-import { Store, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { packRow } from '../../../lib/protocol/store/row-codec.js'
+import { tablesFromChunks } from '../../../lib/protocol/store/snapshot.js'
+import { Store } from '../../../lib/protocol/store/store.js'
 import { RaftRunner, type RaftRunnerOptions } from '../../../lib/raft/runner/index.js'
 
 /** What one manager's tables hold. Two managers that applied the same entries have the same. */

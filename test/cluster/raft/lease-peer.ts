@@ -9,7 +9,7 @@
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
-import { Raft } from '../../../lib/raft/index.js'
+import { Raft } from '../../../lib/raft/raft.js'
 import { SumMachine } from '../../unit/raft/raft-group.js'
 
 export type LeasePeerRequest =

@@ -1,7 +1,8 @@
 /** Tests what the public `Raft` class says and does after a newcomer's mistakes. `Group` runs its members in this process. */
 import t, { type Test } from 'tap'
-import { ManualClock } from '../../../lib/lab/testing/index.js'
-import { MemoryStorage, RaftRunner, RawNode } from '../../../lib/raft/index.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { MemoryStorage, RawNode } from '../../../lib/raft/core/index.js'
+import { RaftRunner } from '../../../lib/raft/runner/index.js'
 import { Group, type Member, SumMachine } from '../../unit/raft/raft-group.js'
 
 function setUp(t: Test) {

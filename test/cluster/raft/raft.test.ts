@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import type { RaftId } from '../../../lib/raft/index.js'
+import type { RaftId } from '../../../lib/raft/core/index.js'
 import { Group, type Member } from '../../unit/raft/raft-group.js'
 
 function group(t: Test): Group {

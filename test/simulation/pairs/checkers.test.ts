@@ -5,7 +5,7 @@
  */
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { ControlServer } from '../../../lib/control/manager/index.js'
+import { ControlServer } from '../../../lib/control/manager/api/control-server.js'
 import { Autoscaler } from '../../../lib/features/autoscale/autoscaler.js'
 import { UsageWatch } from '../../../lib/features/usage/usage-watch.js'
 import { Balancer, Catalog } from '../../../lib/runtime/discovery/index.js'

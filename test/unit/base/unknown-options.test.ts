@@ -2,7 +2,8 @@
 import t, { type Test } from 'tap'
 import { warnOfUnknownOptions } from '../../../lib/base/values/unknown-options.js'
 import { checkOptionNames } from '../../../lib/frontends/servers/options/names.js'
-import { MemoryStorage, Raft } from '../../../lib/raft/index.js'
+import { MemoryStorage } from '../../../lib/raft/core/index.js'
+import { Raft } from '../../../lib/raft/raft.js'
 
 const refusal = (option: string) => ({ code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
 

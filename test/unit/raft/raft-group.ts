@@ -1,5 +1,9 @@
 /** Runs complete Raft peers in one process and in real time, for tests of the public `Raft` class. */
-import { Raft, type RaftId, type RaftPeerOptions, type RaftTransport, type StateMachine } from '../../../lib/raft/index.js'
+
+import type { RaftId } from '../../../lib/raft/core/index.js'
+import { Raft, type RaftPeerOptions } from '../../../lib/raft/raft.js'
+import type { RaftTransport } from '../../../lib/raft/runner/index.js'
+import type { StateMachine } from '../../../lib/raft/typed-machine.js'
 import { isSettled } from './settled.js'
 
 export type TestCommand = { readonly add: number } | { readonly boom: string }

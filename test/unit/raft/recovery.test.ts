@@ -11,8 +11,8 @@ import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { type ConfChange, type ConfState, encodeConfChange } from '../../../lib/raft/core/index.js'
 import { changeConf, checkConf, sortedConf } from '../../../lib/raft/core/membership.js'
-import { RaftDisk, type WalBatch } from '../../../lib/raft/index.js'
 import { changesToStayAlone, planRecovery, recoverRaft } from '../../../lib/raft/recovery.js'
+import { RaftDisk, type WalBatch } from '../../../lib/raft/wal/index.js'
 import { Group } from './raft-group.js'
 
 async function freshDir(t: Test): Promise<string> {

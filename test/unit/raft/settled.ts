@@ -1,5 +1,5 @@
 /** Lets Raft tests wait for a stable leader. `progress.get(id).match` is the last log index that a follower has acknowledged. */
-import type { RaftRunnerStatus } from '../../../lib/raft/index.js'
+import type { RaftRunnerStatus } from '../../../lib/raft/runner/index.js'
 
 type Status = Pick<RaftRunnerStatus, 'id' | 'role' | 'term' | 'lastIndex' | 'conf' | 'progress'>
 

@@ -6,7 +6,7 @@
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { logLine } from '../../../lib/base/loggers.js'
-import { createCache } from '../../../lib/features/cache/index.js'
+import { createCache } from '../../../lib/features/cache/cache.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { isConfirmed } from '../../../lib/frontends/servers/confirm.js'
 import { MemoryFiles } from '../../../lib/raft/wal/index.js'

@@ -9,7 +9,7 @@
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
-import { createCache } from '../../../lib/features/cache/index.js'
+import { createCache } from '../../../lib/features/cache/cache.js'
 import { EphemeralKeys } from '../../../lib/features/kv/ephemeral-keys.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { Mailbox } from '../../../lib/features/topics/mailbox.js'

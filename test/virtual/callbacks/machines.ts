@@ -7,7 +7,8 @@
  * matches a message that identifies the callback.
  */
 import assert from 'node:assert/strict'
-import { Raft, RaftRunner, type RaftTransport } from '../../../lib/raft/index.js'
+import { Raft } from '../../../lib/raft/raft.js'
+import { RaftRunner, type RaftTransport } from '../../../lib/raft/runner/index.js'
 import { MemoryFiles } from '../../../lib/raft/wal/index.js'
 import { clock, freshDir, pass } from '../support.js'
 import {

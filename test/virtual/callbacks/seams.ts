@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict'
 import { simulate } from '../../../lib/lab/sim/index.js'
-import { MemoryStorage, type RaftOptions, RawNode } from '../../../lib/raft/index.js'
+import { MemoryStorage, type RaftOptions, RawNode } from '../../../lib/raft/core/index.js'
 import { MemoryFiles, type WalFile } from '../../../lib/raft/wal/index.js'
 import { clock } from '../support.js'
 import { joinBySnapshot, startRaft } from './machines.js'

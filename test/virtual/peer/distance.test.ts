@@ -9,7 +9,7 @@ import { createQueue } from '../../../lib/features/queues/index.js'
 import type { Client, Peer } from '../../../lib/index.js'
 import { type Connection, MemoryNetwork, type Transport } from '../../../lib/overlay/transport/index.js'
 import { connectOver } from '../../../lib/peer/client/connect.js'
-import { createPeerOver } from '../../../lib/peer/index.js'
+import { createPeerOver } from '../../../lib/peer/peer.js'
 import { network } from '../network.js'
 import { clock, eventually, freePorts, pass } from '../support.js'
 

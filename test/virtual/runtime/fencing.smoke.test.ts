@@ -5,7 +5,7 @@
 import t from 'tap'
 import { inlineDriver, type Peer, type PeerOptions, type ServiceSpec } from '../../../lib/index.js'
 import { LinkFaults } from '../../../lib/overlay/transport/index.js'
-import { createPeerOver } from '../../../lib/peer/index.js'
+import { createPeerOver } from '../../../lib/peer/peer.js'
 import { withFaults } from '../../cluster/test-nodes.js'
 import { network } from '../network.js'
 import { clock, eventually, type Teardown } from '../support.js'

@@ -10,8 +10,8 @@ import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutMethods } from '../../../protocol/contract/rollouts.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { findNode, findService } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
+import { findNode, findService } from '../../../protocol/store/queries.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import {
   promotionOps,

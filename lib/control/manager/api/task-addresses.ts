@@ -4,8 +4,8 @@
  */
 
 import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
-import { findNode } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
+import { findNode } from '../../../protocol/store/queries.js'
 import { isInCatalog } from '../../dispatcher/index.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'

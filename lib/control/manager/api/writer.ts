@@ -6,8 +6,8 @@
 
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { rejectionOf } from '../../../protocol/store/index.js'
 import type { Store } from '../../../protocol/store/store.js'
+import { rejectionOf } from '../../../protocol/store/store.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
 

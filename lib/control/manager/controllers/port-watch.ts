@@ -6,8 +6,8 @@ import type { Service } from '../../../model/spec/service.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
-import type { Store } from '../../../protocol/store/index.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
+import type { Store } from '../../../protocol/store/store.js'
 import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import {
   type ArrivingTask,

@@ -30,7 +30,7 @@ import {
   dialResponseSchema,
 } from '../../../protocol/contract/peers/dials.js'
 import type { Status } from '../../../protocol/contract/status.js'
-import type { Store } from '../../../protocol/store/index.js'
+import type { Store } from '../../../protocol/store/store.js'
 import { joinNonEmpty } from '../problem-context.js'
 import { DialResults } from './results.js'
 

@@ -2,8 +2,8 @@
 
 import { isTooSmallToVote, type ManagerMemory, type MemoryUse, memoryUse } from '../../../model/nodes/manager-memory.js'
 import { footprintOf } from '../../../protocol/store/footprint.js'
-import type { Store } from '../../../protocol/store/index.js'
 import type { VoterMemory } from '../../../protocol/store/memory-guard.js'
+import type { Store } from '../../../protocol/store/store.js'
 import type { Voters } from '../members/voters.js'
 import type { ManagerOptions } from '../options.js'
 import { OwnMemory } from './own-memory.js'

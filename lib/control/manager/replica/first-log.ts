@@ -1,5 +1,6 @@
 import { RecordSealer, type RecordSealing } from '../../../protocol/security/index.js'
-import { snapshotChunks, type Tables } from '../../../protocol/store/index.js'
+import { snapshotChunks } from '../../../protocol/store/snapshot.js'
+import type { Tables } from '../../../protocol/store/tables.js'
 import type { RaftId } from '../../../raft/runner/index.js'
 import { RaftDisk, type WalFiles } from '../../../raft/wal/index.js'
 import { sealEach } from './encrypted-machine.js'

@@ -1,5 +1,6 @@
 import { SkeinError } from '../../../base/errors.js'
-import { bytes, type RaftLane } from '../../../base/wire/index.js'
+import type { RaftLane } from '../../../base/wire/channels.js'
+import { bytes } from '../../../base/wire/decode.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { RaftTransport } from '../../../raft/runner/index.js'
 

@@ -4,7 +4,8 @@
  */
 import { SkeinError } from '../../../base/errors.js'
 import { LogSealing, RecordSealer, sealedExtraBytes } from '../../../protocol/security/index.js'
-import { commandBytesMax, Store } from '../../../protocol/store/index.js'
+import { commandBytesMax } from '../../../protocol/store/command-codec.js'
+import { Store } from '../../../protocol/store/store.js'
 import { RaftRunner } from '../../../raft/runner/index.js'
 import type { ManagerOptions } from '../options.js'
 import { EncryptedMachine } from './encrypted-machine.js'

@@ -9,7 +9,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { blobKey } from '../../../protocol/store/resources/blob/rows.js'
-import { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealPiece } from '../index.js'
+import { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealPiece } from '../pieces.js'
 import { type BlobDeps, rethrowWithNodeName } from './deps.js'
 import { liveHolders } from './placement.js'
 

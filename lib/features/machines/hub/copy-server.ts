@@ -14,8 +14,8 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
 import { unknownOutcome } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
-import { type AcceptedOutcome, rejectionOf } from '../../../protocol/store/index.js'
 import { checkCapacityForCommand, fullTailRejection } from '../../../protocol/store/resources/machine/ops.js'
+import { type AcceptedOutcome, rejectionOf } from '../../../protocol/store/store.js'
 import {
   briefRestoreMs,
   type CopyReport,

@@ -14,7 +14,7 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown } from '../../../protocol/contract/call-options.js'
 import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
-import type { AcceptedOutcome, Store } from '../../../protocol/store/index.js'
+import type { AcceptedOutcome, Store } from '../../../protocol/store/store.js'
 import {
   type CopyCandidate,
   type CopyChoice,

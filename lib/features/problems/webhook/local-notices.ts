@@ -3,7 +3,8 @@
  * that sent the alert keeps this record (a "notice") on its own disk.
  */
 
-import { makeKey, type Storage } from '../../../base/storage/index.js'
+import { makeKey } from '../../../base/storage/keyspace.js'
+import type { Storage } from '../../../base/storage/storage.js'
 import type { SentAlert } from '../../../model/problem.js'
 import type { NoticeStore } from './announcer.js'
 

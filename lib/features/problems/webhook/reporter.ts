@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from '../../../base/clock.js'
-import type { Storage } from '../../../base/storage/index.js'
+import type { Storage } from '../../../base/storage/storage.js'
 import type { AlarmState, WebhookSpec } from '../../../protocol/contract/insight/problems.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { ProblemCollector } from '../collector.js'

@@ -32,7 +32,7 @@ import type { SpareCopy, transferMethods, VolumeTransfer } from '../../../protoc
 import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { confinedNamespaceOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { findNode } from '../../../protocol/store/index.js'
+import { findNode } from '../../../protocol/store/queries.js'
 import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
 import { undoCopyOf } from '../../../protocol/store/resources/transfer/legs.js'

@@ -6,7 +6,7 @@
  */
 import { crc32 } from 'node:zlib'
 import { SkeinError } from '../../../base/errors.js'
-import { badMessage } from '../../../base/wire/index.js'
+import { badMessage } from '../../../base/wire/decode.js'
 import type { SnapshotDigest } from '../../wal/index.js'
 import type { PieceResponse } from './piece-protocol.js'
 

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../../base/clock.js'
 import { dismissPromise, warnOfFailure } from '../../../base/user-code.js'
-import type { RaftLane } from '../../../base/wire/index.js'
+import type { RaftLane } from '../../../base/wire/channels.js'
 import type { Message, RaftId } from '../../core/index.js'
 import { coalesce } from './coalesce.js'
 import { encodeFrame, frameHead, messageSizeBytes } from './raft-codec.js'

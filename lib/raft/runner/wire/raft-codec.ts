@@ -6,7 +6,7 @@
  * The header lets a peer reject a frame from another cluster or version before decoding any message.
  */
 import { SkeinError } from '../../../base/errors.js'
-import { badMessage } from '../../../base/wire/index.js'
+import { badMessage } from '../../../base/wire/decode.js'
 import { type Entry, isLocalType, type Message, type MessageType, makeMessage, type Snapshot } from '../../core/index.js'
 import {
   confStateMaxBytes,

@@ -9,14 +9,11 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import * as fc from 'fast-check'
 import t from 'tap'
-import {
-  diskFull,
-  emptiedKey,
-  LevelStorage,
-  MemoryStorage,
-  type Storage,
-  type Write,
-} from '../../../../lib/base/storage/index.js'
+import { diskFull } from '../../../../lib/base/storage/disk-full.js'
+import { emptiedKey } from '../../../../lib/base/storage/emptied.js'
+import { LevelStorage } from '../../../../lib/base/storage/level-storage.js'
+import { MemoryStorage } from '../../../../lib/base/storage/memory-storage.js'
+import type { Storage, Write } from '../../../../lib/base/storage/storage.js'
 import { testStorage } from '../../../../lib/lab/testing/storage-suite.js'
 
 let made = 0

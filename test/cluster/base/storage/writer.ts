@@ -1,5 +1,5 @@
 /** A process that writes numbers until it is killed, and reports each one once it is acknowledged. */
-import { LevelStorage } from '../../../../lib/base/storage/index.js'
+import { LevelStorage } from '../../../../lib/base/storage/level-storage.js'
 
 const storage = await LevelStorage.open(process.argv[2] as string)
 for (let number = 0; ; number++) {

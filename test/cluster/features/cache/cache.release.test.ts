@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { createCache } from '../../../../lib/features/cache/index.js'
+import { createCache } from '../../../../lib/features/cache/cache.js'
 import { connect } from '../../../../lib/index.js'
 import { startPeer } from '../../support.js'
 

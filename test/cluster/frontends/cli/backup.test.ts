@@ -9,7 +9,7 @@ import { backupBytes } from '../../../../lib/features/backup/index.js'
 import { rebuildPrinter } from '../../../../lib/frontends/cli/commands/data/rebuild.js'
 import { keyFromPassphrase } from '../../../../lib/protocol/security/index.js'
 import { applyCommand } from '../../../../lib/protocol/store/apply.js'
-import { Tables } from '../../../../lib/protocol/store/index.js'
+import { Tables } from '../../../../lib/protocol/store/tables.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 import { command } from '../../../unit/protocol/store/commands.js'
 

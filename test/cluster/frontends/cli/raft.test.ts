@@ -11,7 +11,7 @@ import t, { type Test } from 'tap'
 import { createPeer } from '../../../../lib/index.js'
 import { lockPeerDir } from '../../../../lib/peer/offline/passphrase-lock.js'
 import { encodeConfChange } from '../../../../lib/raft/core/index.js'
-import { RaftDisk } from '../../../../lib/raft/index.js'
+import { RaftDisk } from '../../../../lib/raft/wal/index.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
 function freshDir(t: Test): string {

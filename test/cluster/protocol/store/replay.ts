@@ -10,8 +10,11 @@ import { systemClock, systemRandom } from '../../../../lib/base/system.js'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { tablesOfLog } from '../../../../lib/control/manager/replica/tables-of-log.js'
 import { KeyStore } from '../../../../lib/protocol/security/key-store.js'
-import { applyCommand, decodeCommand, snapshotChunks, Tables, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
+import { applyCommand } from '../../../../lib/protocol/store/apply.js'
+import { decodeCommand } from '../../../../lib/protocol/store/command-codec.js'
 import { packRow } from '../../../../lib/protocol/store/row-codec.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import { Tables } from '../../../../lib/protocol/store/tables.js'
 
 /** One digest per kind of row, so that a failure names the table. `path` is a manager's directory, or an archive with one. */
 export async function replayDirectory(path: string, scratch: string): Promise<Record<string, string>> {

@@ -2,7 +2,7 @@
  * A Raft peer that runs as a child process, so that a test can kill it. Its autopilot replaces dead voters with learners. Raft
  * frames and the test's requests pass over the IPC channel to the parent.
  */
-import { Raft } from '../../../../lib/raft/index.js'
+import { Raft } from '../../../../lib/raft/raft.js'
 import { SumMachine } from '../../../unit/raft/raft-group.js'
 
 export interface MemberOptions {

@@ -5,8 +5,9 @@
 import type { Clock } from '../../../../lib/base/clock.js'
 import { pause } from '../../../../lib/base/pause.js'
 import { diskFull } from '../../../../lib/base/storage/disk-full.js'
-import { MemoryStorage, type Storage } from '../../../../lib/base/storage/index.js'
-import type { FoundingRecords, ManagerOptions } from '../../../../lib/control/manager/index.js'
+import { MemoryStorage } from '../../../../lib/base/storage/memory-storage.js'
+import type { Storage } from '../../../../lib/base/storage/storage.js'
+import type { FoundingRecords, ManagerOptions } from '../../../../lib/control/manager/options.js'
 import { MemoryFiles, type WalFile, type WalFiles } from '../../../../lib/raft/wal/index.js'
 
 export const raftDir = '/raft'

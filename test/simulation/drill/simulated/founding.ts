@@ -2,7 +2,7 @@
 
 import { makeId } from '../../../../lib/base/ids.js'
 import { seededRandom, shuffle } from '../../../../lib/base/random.js'
-import { writeFirstLog } from '../../../../lib/control/manager/index.js'
+import { writeFirstLog } from '../../../../lib/control/manager/replica/first-log.js'
 import { BackupReader, headBytes, RestoredTables, readHead } from '../../../../lib/features/backup/index.js'
 import { type PlannedFounder, planFounder } from '../../../../lib/peer/offline/founder-dir.js'
 import { certificateLifetimes, issueFrom, parseJoinString } from '../../../../lib/protocol/security/index.js'

@@ -3,7 +3,7 @@
  * is lost, that the jobs of a group run in order and one at a time, and that a counter which each completion increments is exact.
  */
 import { pause } from '../../../../lib/base/pause.js'
-import { Coordinator } from '../../../../lib/features/coordination/index.js'
+import { Coordinator } from '../../../../lib/features/coordination/coordinator.js'
 import { createQueue, type Queue } from '../../../../lib/features/queues/index.js'
 import type { Operator } from './operator.js'
 

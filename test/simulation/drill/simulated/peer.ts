@@ -5,7 +5,8 @@
 
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { firstReleaseOf, minimumLevel } from '../../../../lib/base/version.js'
-import { Manager, type ManagerOptions } from '../../../../lib/control/manager/index.js'
+import { Manager } from '../../../../lib/control/manager/manager.js'
+import type { ManagerOptions } from '../../../../lib/control/manager/options.js'
 import { managerFeatures } from '../../../../lib/features/manager-list.js'
 import { ownSoftware } from '../../../../lib/model/level.js'
 import type { NodeDescription } from '../../../../lib/model/nodes/node.js'

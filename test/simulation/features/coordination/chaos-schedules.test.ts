@@ -4,7 +4,9 @@
 // SKEIN_SEEDS=500 runs more seeds.
 import t from 'tap'
 import { createQueue } from '../../../../lib/features/queues/index.js'
-import { applyCommand, decodeCommand, Tables } from '../../../../lib/protocol/store/index.js'
+import { applyCommand } from '../../../../lib/protocol/store/apply.js'
+import { decodeCommand } from '../../../../lib/protocol/store/command-codec.js'
+import { Tables } from '../../../../lib/protocol/store/tables.js'
 import { SimCluster } from '../../../unit/features/coordination/sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 

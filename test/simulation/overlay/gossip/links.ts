@@ -4,8 +4,8 @@
  * manager. Managers' names start with `m`.
  */
 import { seededRandom } from '../../../../lib/base/random.js'
+import { encode } from '../../../../lib/base/wire/codec.js'
 import { string } from '../../../../lib/base/wire/decode.js'
-import { encode } from '../../../../lib/base/wire/index.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { Gossip, type GossipTable } from '../../../../lib/overlay/gossip/index.js'
 import type { Delta } from '../../../../lib/overlay/gossip/keyspace.js'

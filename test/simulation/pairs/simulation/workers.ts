@@ -3,7 +3,7 @@
  * until the test removes it from `held`.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { Coordinator } from '../../../../lib/features/coordination/index.js'
+import { Coordinator } from '../../../../lib/features/coordination/coordinator.js'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import { receivedValues, sentValues } from '../../../support/app-values.js'
 import type { Container } from '../../drill/simulated/engine.js'

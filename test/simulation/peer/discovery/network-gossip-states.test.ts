@@ -6,7 +6,7 @@
  */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { encode } from '../../../../lib/base/wire/index.js'
+import { encode } from '../../../../lib/base/wire/codec.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { NetworkRef } from '../../../../lib/model/traffic/network.js'
 import { Gossip } from '../../../../lib/overlay/gossip/index.js'

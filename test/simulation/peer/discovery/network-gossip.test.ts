@@ -9,7 +9,7 @@
  * returns the milliseconds until the condition held.
  */
 import t from 'tap'
-import { encode } from '../../../../lib/base/wire/index.js'
+import { encode } from '../../../../lib/base/wire/codec.js'
 import { gossipMessageMaxBytes } from '../../../../lib/overlay/gossip/messages.js'
 import type { Endpoint } from '../../../../lib/protocol/contract/networks.js'
 import { endpointTable, scopeOf } from '../../../../lib/protocol/contract/peers/endpoint-rows.js'

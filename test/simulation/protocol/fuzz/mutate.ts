@@ -1,6 +1,6 @@
 /** Mutators for the fuzz tests. They corrupt a valid message as a failing disk, a broken peer or an attacker might. */
 import { type Random, randomBelow } from '../../../../lib/base/random.js'
-import { decode, encode } from '../../../../lib/base/wire/index.js'
+import { decode, encode } from '../../../../lib/base/wire/codec.js'
 
 /** MessagePack type bytes at the boundaries of their ranges. */
 const boundaryTypeBytes = [

@@ -5,7 +5,7 @@
 import * as fc from 'fast-check'
 import t from 'tap'
 import { compareBytes } from '../../../../lib/base/bytes.js'
-import { type KeyPart, keysUnder, makeKey, prefixRange } from '../../../../lib/base/storage/index.js'
+import { type KeyPart, keysUnder, makeKey, prefixRange } from '../../../../lib/base/storage/keyspace.js'
 import { readKey } from './read-key.js'
 
 const text = fc.string({ unit: 'grapheme-composite' })

@@ -6,7 +6,7 @@ import * as fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../../lib/base/assert.js'
 import { isSkeinError } from '../../../../lib/base/errors.js'
-import { decode, encode, encodeBorrowed } from '../../../../lib/base/wire/index.js'
+import { decode, encode, encodeBorrowed } from '../../../../lib/base/wire/codec.js'
 import { depthMax, scanMessagePack } from '../../../../lib/base/wire/scan.js'
 
 const limitBytes = 1_000_000

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
-import * as wire from '../../../../lib/base/wire/index.js'
+import * as wire from '../../../../lib/base/wire/decode.js'
 
 const task = wire.object({
   id: wire.string,

@@ -7,8 +7,8 @@
 import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
+import { channels } from '../../../../lib/base/wire/channels.js'
 import {
-  channels,
   FrameAssembler,
   frameMaxBytes,
   framePayloadMaxBytes,
@@ -16,7 +16,7 @@ import {
   framesOf,
   headerBytes,
   readFrame,
-} from '../../../../lib/base/wire/index.js'
+} from '../../../../lib/base/wire/frame.js'
 
 t.test('each channel number equals its index in the table', async (t) => {
   t.strictSame(

@@ -1,6 +1,6 @@
 /** Tests compatibility with messages from newer releases. A sender appends `?` to a field's name to mark it as safe to ignore. */
 import t from 'tap'
-import { knownFields } from '../../../../lib/base/wire/index.js'
+import { knownFields } from '../../../../lib/base/wire/known-fields.js'
 
 t.test('a reader takes the fields it knows, ignores marked ones and refuses others by name', async (t) => {
   const known = { name: 1, hint: 1 }

@@ -7,7 +7,7 @@ import { SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { type CallManagersOptions, callManagers } from '../../../../lib/control/client/connection/call-managers.js'
 import { SeedResolver } from '../../../../lib/control/client/connection/seeds.js'
-import { ManualClock } from '../../../../lib/lab/testing/index.js'
+import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Link, LinkPool } from '../../../../lib/overlay/transport/index.js'
 
 /** A fake DNS resolver backed by a map. */

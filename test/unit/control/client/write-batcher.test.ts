@@ -13,7 +13,7 @@ import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import { type ControlCaller, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../../lib/protocol/contract/read-params.js'
-import { Store } from '../../../../lib/protocol/store/index.js'
+import { Store } from '../../../../lib/protocol/store/store.js'
 
 const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'proposals' })
 

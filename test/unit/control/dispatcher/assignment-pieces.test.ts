@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import t from 'tap'
-import { decode, encode } from '../../../../lib/base/wire/index.js'
+import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { type AssignmentPiece, joinPieces, piecesOf } from '../../../../lib/protocol/contract/peers/assignment-pieces.js'
 import type { AssignedTask, Assignments } from '../../../../lib/protocol/contract/peers/session.js'
 

@@ -12,7 +12,9 @@ import { RejectionRecorder } from '../../../../lib/control/manager/audit/rejecti
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { type AuditFacts, auditEntriesMax, auditShare } from '../../../../lib/model/tenants/audit.js'
 import type { Principal } from '../../../../lib/protocol/contract/principal.js'
-import { applyCommand, snapshotChunks, Tables, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
+import { applyCommand } from '../../../../lib/protocol/store/apply.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import { Tables } from '../../../../lib/protocol/store/tables.js'
 
 const entry = { by: 'key shop/ci', from: '10.0.0.9', action: 'services.scale', name: 'web', detail: '' }
 const key = { id: 'k', name: 'ci', role: 'deployer', namespace: 'shop' } as const

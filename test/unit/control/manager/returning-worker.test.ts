@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { MemoryStorage } from '../../../../lib/base/storage/index.js'
+import { MemoryStorage } from '../../../../lib/base/storage/memory-storage.js'
 import { Dispatcher } from '../../../../lib/control/dispatcher/index.js'
 import { Reconciler } from '../../../../lib/control/orchestrator/index.js'
 import { sharedStorage } from '../../../../lib/peer/directory/shared-storage.js'

@@ -12,7 +12,7 @@ import {
   sealedOffsetOf,
   sealedSizeOf,
   sealPiece,
-} from '../../../../lib/features/blobs/index.js'
+} from '../../../../lib/features/blobs/pieces.js'
 import { engineNameOf, readImageConfig, rejectPlatform, tagName } from '../../../../lib/model/data/stored-image.js'
 import { makeSealKey } from '../../../../lib/protocol/security/index.js'
 

@@ -1,12 +1,8 @@
+import { applyCommand } from '../../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import {
-  applyCommand,
-  decodeCommand,
-  encodeCommand,
-  snapshotChunks,
-  Tables,
-  tablesFromChunks,
-} from '../../../../lib/protocol/store/index.js'
+import { decodeCommand, encodeCommand } from '../../../../lib/protocol/store/command-codec.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import { Tables } from '../../../../lib/protocol/store/tables.js'
 import { found, newestLevel } from '../../protocol/store/harness.js'
 
 export const bytesOf = (tables: Tables) => Buffer.concat([...snapshotChunks(tables)])

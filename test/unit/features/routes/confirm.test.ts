@@ -6,7 +6,7 @@ import t from 'tap'
 import { unconfirmedRoutes } from '../../../../lib/control/client/waiting/routes.js'
 import { confirmRoutes } from '../../../../lib/features/routes/confirm.js'
 import type { Service } from '../../../../lib/index.js'
-import { ManualClock } from '../../../../lib/lab/testing/index.js'
+import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 
 const nodeOf = (name: string, state = 'ready') => ({ id: name, name, state, description: {} }) as Node

@@ -4,7 +4,7 @@
  */
 import * as fc from 'fast-check'
 import t from 'tap'
-import { read } from '../../../../lib/base/wire/index.js'
+import { read } from '../../../../lib/base/wire/decode.js'
 import { usageHandlers } from '../../../../lib/features/usage/handlers.js'
 import { SeriesTable } from '../../../../lib/features/usage/hour.js'
 import { UsageWatch } from '../../../../lib/features/usage/usage-watch.js'

@@ -18,7 +18,7 @@ import { serveRequests } from '../../../../lib/frontends/docker-api/http/exchang
 import { listenOnPort, listenOnSocket } from '../../../../lib/frontends/docker-api/http/listen.js'
 import { type ApiRoute, type DockerApiDeps, hijack, json, route, stream } from '../../../../lib/frontends/docker-api/route.js'
 import { SharedReads } from '../../../../lib/frontends/docker-api/shared-reads.js'
-import { ManualClock } from '../../../../lib/lab/testing/index.js'
+import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { Engine } from '../../../../lib/runtime/drivers/docker/engine.js'
 import { findEngineSocket } from '../../../../lib/runtime/drivers/docker/socket.js'
 import { freshDir } from '../../../cluster/support.js'

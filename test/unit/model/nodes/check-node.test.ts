@@ -1,12 +1,7 @@
 /** Tests the validation of node descriptions, node names, labels and cluster settings. */
 import t from 'tap'
-import {
-  checkClusterSettings,
-  checkLabels,
-  checkNodeDescription,
-  checkNodeName,
-  defaultClusterSettings,
-} from '../../../../lib/model/index.js'
+import { checkClusterSettings, defaultClusterSettings } from '../../../../lib/model/cluster.js'
+import { checkLabels, checkNodeDescription, checkNodeName } from '../../../../lib/model/nodes/check-node.js'
 
 const description = {
   hostname: 'h',

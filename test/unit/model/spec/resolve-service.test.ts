@@ -6,7 +6,8 @@ import { posix } from 'node:path'
 import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
-import { checkName, replicasMax, resolveServiceSpec } from '../../../../lib/model/index.js'
+import { replicasMax } from '../../../../lib/model/spec/mode.js'
+import { checkName, resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 
 const minimal = { name: 'web', task: { command: ['node', 'server.js'] } }
 

@@ -1,7 +1,7 @@
 /** Tests the order of task states, which only ever advance, and task ids, which have the form `SERVICE_ID.SLOT.GENERATION`. */
 import * as fc from 'fast-check'
 import t from 'tap'
-import { canAdvance, isTerminal, parseTaskId, taskId, taskStateRank, taskStates } from '../../../../lib/model/index.js'
+import { canAdvance, isTerminal, parseTaskId, taskId, taskStateRank, taskStates } from '../../../../lib/model/tasks/task.js'
 
 t.test('states are ordered: no two can each follow the other, and none follows itself', async (t) => {
   for (const from of taskStates) {

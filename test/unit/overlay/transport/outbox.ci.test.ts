@@ -4,7 +4,8 @@
  * `always` one is still accepted. An overrun reports a peer that has stopped reading.
  */
 import t from 'tap'
-import { channels, readFrame } from '../../../../lib/base/wire/index.js'
+import { channels } from '../../../../lib/base/wire/channels.js'
+import { readFrame } from '../../../../lib/base/wire/frame.js'
 import type { Connection } from '../../../../lib/overlay/transport/index.js'
 import { LinkOutbox } from '../../../../lib/overlay/transport/outbox.js'
 

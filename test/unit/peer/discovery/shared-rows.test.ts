@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import t from 'tap'
-import { encode } from '../../../../lib/base/wire/index.js'
+import { encode } from '../../../../lib/base/wire/codec.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
 import { rowMaxBytes } from '../../../../lib/overlay/gossip/index.js'
 import { bundleTasksMax, readBundleRow, runsOf, taskIdsOf } from '../../../../lib/protocol/contract/peers/endpoint-rows.js'

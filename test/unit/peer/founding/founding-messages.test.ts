@@ -5,7 +5,7 @@
 import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
-import { decode, encode } from '../../../../lib/base/wire/index.js'
+import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import {
   decodeAcceptorState,
   decodeInitialState,

@@ -6,7 +6,7 @@
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { seededRandom } from '../../../../lib/base/random.js'
-import type { Manager } from '../../../../lib/control/manager/index.js'
+import type { Manager } from '../../../../lib/control/manager/manager.js'
 import { TestAuthority } from '../../../../lib/lab/testing/test-authority.js'
 import type { LinkPool } from '../../../../lib/overlay/transport/index.js'
 import { KeyMaintenance } from '../../../../lib/peer/keys/key-maintenance.js'

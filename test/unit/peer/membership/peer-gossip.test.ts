@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { encode } from '../../../../lib/base/wire/index.js'
+import { encode } from '../../../../lib/base/wire/codec.js'
 import { encodeGossip } from '../../../../lib/overlay/gossip/messages.js'
 import { PeerGossip, type PeerGossipOptions } from '../../../../lib/peer/membership/peer-gossip.js'
 import { loadPeriodMs, managersScope } from '../../../../lib/protocol/contract/peers/worker-rows.js'

@@ -2,7 +2,7 @@
  * A placeholder for the cluster's access record: its root certificates, join token secrets and UDP encryption keys. It is for
  * tests that bootstrap a store but never inspect these.
  */
-import type { Access } from '../../../../lib/model/index.js'
+import type { Access } from '../../../../lib/model/nodes/access.js'
 
 /** Placeholder roots and tokens for tests that do not inspect them. */
 export const someAccess: Access = {

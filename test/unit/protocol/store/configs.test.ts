@@ -5,8 +5,9 @@
 import t from 'tap'
 import { payloadBytesMax } from '../../../../lib/model/data/payload.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { findConfig, snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
 import { brokenInvariants } from '../../../../lib/protocol/store/invariants.js'
+import { findConfig } from '../../../../lib/protocol/store/queries.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
 import { found, openHarness } from './harness.js'
 
 const id = 'config000001'

@@ -6,7 +6,7 @@
 import t from 'tap'
 import type { NodeState } from '../../../../lib/model/nodes/node.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { findNode } from '../../../../lib/protocol/store/index.js'
+import { findNode } from '../../../../lib/protocol/store/queries.js'
 import { clusterWrites, found, node, openHarness, put, service } from './harness.js'
 
 const [old, next] = ['node00000001', 'node00000002']

@@ -5,16 +5,12 @@ import { createHash } from 'node:crypto'
 import t from 'tap'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
-import {
-  applyCommand,
-  decodeCommand,
-  encodeCommand,
-  snapshotChunks,
-  Tables,
-  tablesFromChunks,
-} from '../../../../lib/protocol/store/index.js'
+import { applyCommand } from '../../../../lib/protocol/store/apply.js'
+import { decodeCommand, encodeCommand } from '../../../../lib/protocol/store/command-codec.js'
 import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { packRow } from '../../../../lib/protocol/store/row-codec.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import { Tables } from '../../../../lib/protocol/store/tables.js'
 import { history } from './history.js'
 
 async function* streamed(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {

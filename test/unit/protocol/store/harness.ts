@@ -1,7 +1,7 @@
 // Opens the cluster state store without Raft, so that commands commit at once, and builds the operations that tests often submit.
 
 import { seededRandom } from '../../../../lib/base/random.js'
-import type { Storage } from '../../../../lib/base/storage/index.js'
+import type { Storage } from '../../../../lib/base/storage/storage.js'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { defaultClusterSettings } from '../../../../lib/model/cluster.js'

@@ -13,8 +13,9 @@ import { keyExpiry } from '../../../../lib/features/kv/key-expiry.js'
 import { leaseId } from '../../../../lib/model/apps/lease.js'
 import { eventsRetained } from '../../../../lib/model/event.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { type Store, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
 import { ephemeralKeysMax } from '../../../../lib/protocol/store/resources/kv/ops.js'
+import { tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import type { Store } from '../../../../lib/protocol/store/store.js'
 import { found, node, openHarness, put, service } from './harness.js'
 
 async function open(level = 3) {

@@ -6,7 +6,7 @@
 import t from 'tap'
 import { rejectedNodes } from '../../../../lib/model/cluster.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { decodeCommand } from '../../../../lib/protocol/store/index.js'
+import { decodeCommand } from '../../../../lib/protocol/store/command-codec.js'
 import { found, type Harness, openHarness, put, service } from './harness.js'
 
 const yearMs = 365 * 86_400_000

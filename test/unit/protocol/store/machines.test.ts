@@ -5,9 +5,10 @@
  */
 import t from 'tap'
 import { type MachineRecord, machinesMax, tailBytesMax } from '../../../../lib/model/apps/machine.js'
-import { brokenInvariants, type Tables } from '../../../../lib/protocol/store/index.js'
+import { brokenInvariants } from '../../../../lib/protocol/store/invariants.js'
 import type { MachineOp } from '../../../../lib/protocol/store/resources/machine/ops.js'
 import { fullTailRejection } from '../../../../lib/protocol/store/resources/machine/ops.js'
+import type { Tables } from '../../../../lib/protocol/store/tables.js'
 import { found, openHarness } from './harness.js'
 
 const [name, data] = ['m', Uint8Array.of(1)]

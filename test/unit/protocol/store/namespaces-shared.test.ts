@@ -13,9 +13,11 @@ import { eventsRetained, tenantsEventLinesMax } from '../../../../lib/model/even
 import { inNamespace } from '../../../../lib/model/tenants/namespace.js'
 import type { Quota } from '../../../../lib/model/tenants/quota.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { type RecordChange, snapshotChunks, type Tables, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
 import { EventTable } from '../../../../lib/protocol/store/resources/event/table.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import type { Tables } from '../../../../lib/protocol/store/tables.js'
 import { ChangeWindows, retainedMax, tenantWindowsBytesMax } from '../../../../lib/protocol/store/watch/change-windows.js'
+import type { RecordChange } from '../../../../lib/protocol/store/watch/changes.js'
 import { found, openHarness, put } from './harness.js'
 
 const wallMs = 0

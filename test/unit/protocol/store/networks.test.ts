@@ -5,9 +5,10 @@
 import t from 'tap'
 import { defaultNetwork, networksMax, networksOfClusterMax } from '../../../../lib/model/traffic/network.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { findNetwork, snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
 import { brokenInvariants } from '../../../../lib/protocol/store/invariants.js'
+import { findNetwork } from '../../../../lib/protocol/store/queries.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
 import { found, openHarness } from './harness.js'
 
 const id = 'network00001'

@@ -5,7 +5,8 @@
 import t from 'tap'
 import { nodesBytesMax, nodesMax } from '../../../../lib/model/nodes/node.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { snapshotChunks, type Tables, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import type { Tables } from '../../../../lib/protocol/store/tables.js'
 import { clusterWrites, description, found, node, openHarness } from './harness.js'
 
 const idOf = (at: number): string => `n${String(at).padStart(11, '0')}`

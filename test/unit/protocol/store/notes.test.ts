@@ -7,7 +7,8 @@ import t from 'tap'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { snapshotChunks, type Tables, tablesFromChunks } from '../../../../lib/protocol/store/index.js'
+import { snapshotChunks, tablesFromChunks } from '../../../../lib/protocol/store/snapshot.js'
+import type { Tables } from '../../../../lib/protocol/store/tables.js'
 import { found, openHarness } from './harness.js'
 
 const head = { name: 'a', labels: {}, note: 'kept' }

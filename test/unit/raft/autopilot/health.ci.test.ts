@@ -11,8 +11,8 @@ import {
   planAutopilot,
   resolveAutopilotOptions,
 } from '../../../../lib/raft/autopilot/index.js'
+import type { ConfState, RaftId } from '../../../../lib/raft/core/index.js'
 import { changeSimply } from '../../../../lib/raft/core/membership.js'
-import type { ConfState, RaftId } from '../../../../lib/raft/index.js'
 
 const conf = (voters: readonly RaftId[], learners: readonly RaftId[] = []): ConfState => ({
   voters,

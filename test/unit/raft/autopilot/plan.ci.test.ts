@@ -11,8 +11,8 @@ import {
   planAutopilot,
   resolveAutopilotOptions,
 } from '../../../../lib/raft/autopilot/index.js'
+import type { ConfState, RaftId } from '../../../../lib/raft/core/index.js'
 import { changeSimply } from '../../../../lib/raft/core/membership.js'
-import type { ConfState, RaftId } from '../../../../lib/raft/index.js'
 
 const nowMs = 1_000_000
 const electionMs = 1_000

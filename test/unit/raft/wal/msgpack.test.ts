@@ -5,7 +5,7 @@
 import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
-import { decode, encode } from '../../../../lib/base/wire/index.js'
+import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import type { Entry } from '../../../../lib/raft/core/state.js'
 import { entriesMaxBytes, packEntries, unpackEntries } from '../../../../lib/raft/wal/entry-codec.js'
 import { Packer, ScratchBuffer, Unpacker } from '../../../../lib/raft/wal/msgpack.js'

@@ -4,8 +4,9 @@
  * list.
  */
 import t from 'tap'
-import { LevelStorage, MemoryStorage } from '../../../../lib/base/storage/index.js'
 import { makeKey } from '../../../../lib/base/storage/keyspace.js'
+import { LevelStorage } from '../../../../lib/base/storage/level-storage.js'
+import { MemoryStorage } from '../../../../lib/base/storage/memory-storage.js'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { type StoredTask, TaskDb } from '../../../../lib/runtime/agent/stored/task-db.js'
 import { aTask } from './fakes.js'

@@ -11,7 +11,8 @@ import t from 'tap'
 import { ReferencedFiles } from '../../../../lib/features/stacks/compose/source/referenced-files.js'
 import { Variables } from '../../../../lib/features/stacks/compose/source/variables.js'
 import { parseStack, readStack } from '../../../../lib/features/stacks/compose/stack.js'
-import { type SuiteTest, testDriver } from '../../../../lib/lab/testing/index.js'
+import { testDriver } from '../../../../lib/lab/testing/driver-suite.js'
+import type { SuiteTest } from '../../../../lib/lab/testing/suite-test.js'
 import {
   abilitiesOf,
   abilityNamesOf,

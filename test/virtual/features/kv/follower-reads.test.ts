@@ -2,7 +2,7 @@
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { pick, randomBelow, seededRandom } from '../../../../lib/base/random.js'
-import { createCache } from '../../../../lib/features/cache/index.js'
+import { createCache } from '../../../../lib/features/cache/cache.js'
 import { checkHistory, type Operation } from '../../../../lib/lab/sim/linearizability/index.js'
 import { bootstrapCluster, leaderOf, split, type TestNode } from '../../../cluster/test-nodes.js'
 import { network } from '../../network.js'

@@ -1,7 +1,7 @@
 /** Causes each problem of the table of remedies in virtual time, runs the commands that it prints, and sees it go. */
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
-import { createPeerOver } from '../../../../lib/peer/index.js'
+import { createPeerOver } from '../../../../lib/peer/peer.js'
 import { Calendar, dayMs } from '../../calendar.js'
 import { clock, connect } from '../../support.js'
 import { dataRows } from './remedies/data-rows.js'

@@ -4,10 +4,12 @@
  * off, `lost` selects messages to drop, and `heal` restores the network.
  */
 import assert from 'node:assert/strict'
+import { applyCommand } from '../../../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../../../lib/protocol/store/command.js'
-import { applyCommand, decodeCommand, encodeCommand, Tables } from '../../../../../lib/protocol/store/index.js'
+import { decodeCommand, encodeCommand } from '../../../../../lib/protocol/store/command-codec.js'
 import { resolveServiceOps } from '../../../../../lib/protocol/store/resources/service/decide.js'
 import { packRow, unpackRow } from '../../../../../lib/protocol/store/row-codec.js'
+import { Tables } from '../../../../../lib/protocol/store/tables.js'
 import { group } from '../../../../unit/raft/core/harness.js'
 
 /** When the leader is lost: before the command leaves it, or after one follower has stored the command and before it commits. */

@@ -34,7 +34,7 @@ import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../
 import { defaultMonitorMs, isUnderWay } from '../../../../../lib/model/tasks/rollout.js'
 import type { Task } from '../../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../../lib/protocol/store/command.js'
-import { brokenInvariants } from '../../../../../lib/protocol/store/index.js'
+import { brokenInvariants } from '../../../../../lib/protocol/store/invariants.js'
 import { nextReport, RolloutSimulation, restoreOps, stopOps } from '../../../../unit/control/orchestrator/rollout/simulation.js'
 import { runPlanner } from '../../../../unit/control/orchestrator/run-planner.js'
 import { planPlacement } from '../../../../unit/scheduler/plan-placement.js'

@@ -7,7 +7,7 @@
  */
 import t from 'tap'
 import { createPeer } from '../../../../../lib/index.js'
-import { testDriver } from '../../../../../lib/lab/testing/index.js'
+import { testDriver } from '../../../../../lib/lab/testing/driver-suite.js'
 import { dockerDriver } from '../../../../../lib/runtime/drivers/index.js'
 import { enterLab, eventually } from '../../../../support/engine.js'
 

@@ -10,7 +10,7 @@ import type { ControlDeps } from '../../../../../lib/control/manager/api/deps.js
 import { nodesBytesMax, nodesMax } from '../../../../../lib/model/nodes/node.js'
 import type { MethodResult } from '../../../../../lib/protocol/contract/control.js'
 import type { Op } from '../../../../../lib/protocol/store/command.js'
-import type { Tables } from '../../../../../lib/protocol/store/index.js'
+import type { Tables } from '../../../../../lib/protocol/store/tables.js'
 import { found, newestLevel, openHarness } from '../../../protocol/store/harness.js'
 
 /** The longest status message that the leader records for a node. */

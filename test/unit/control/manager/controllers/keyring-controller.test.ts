@@ -4,7 +4,7 @@ import { silentLogger } from '../../../../../lib/base/logger.js'
 import { keyringController } from '../../../../../lib/control/manager/controllers/keyring-controller.js'
 import { ManualClock } from '../../../../../lib/lab/testing/manual-clock.js'
 import { rotationPeriodMs } from '../../../../../lib/model/nodes/keyring.js'
-import type { Store } from '../../../../../lib/protocol/store/index.js'
+import type { Store } from '../../../../../lib/protocol/store/store.js'
 
 type StoreListener = Parameters<Store['onChange']>[0]
 

@@ -5,10 +5,10 @@
 import t from 'tap'
 import { SkeinError } from '../../../../../lib/base/errors.js'
 import { roleController } from '../../../../../lib/control/manager/members/role-controller.js'
-import type { ChangeListener } from '../../../../../lib/protocol/store/index.js'
+import type { ChangeListener } from '../../../../../lib/protocol/store/store.js'
 import type { RecordChange } from '../../../../../lib/protocol/store/watch/changes.js'
+import type { ConfChange, ConfState } from '../../../../../lib/raft/core/index.js'
 import { changeConf } from '../../../../../lib/raft/core/membership.js'
-import type { ConfChange, ConfState } from '../../../../../lib/raft/index.js'
 import type { WaitOptions } from '../../../../../lib/raft/runner/index.js'
 import { fakeClock } from '../../../frontends/cli/fake-deps.js'
 

@@ -8,7 +8,10 @@ import { seededRandom } from '../../../../../lib/base/random.js'
 import { EncryptedMachine } from '../../../../../lib/control/manager/replica/encrypted-machine.js'
 import { ManualClock } from '../../../../../lib/lab/testing/manual-clock.js'
 import { LogSealing, makeSealKey, RecordSealer, type RecordSealing } from '../../../../../lib/protocol/security/index.js'
-import { encodeCommand, type Propose, Store, snapshotChunks, type Tables } from '../../../../../lib/protocol/store/index.js'
+import { encodeCommand } from '../../../../../lib/protocol/store/command-codec.js'
+import { snapshotChunks } from '../../../../../lib/protocol/store/snapshot.js'
+import { type Propose, Store } from '../../../../../lib/protocol/store/store.js'
+import type { Tables } from '../../../../../lib/protocol/store/tables.js'
 import { found, node, put, service } from '../../../protocol/store/harness.js'
 
 const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }

@@ -4,7 +4,7 @@
  * `FaultyDisk` is an in-memory file system that can inject errors.
  */
 import t, { type Test } from 'tap'
-import { ManualClock } from '../../../../../lib/lab/testing/index.js'
+import { ManualClock } from '../../../../../lib/lab/testing/manual-clock.js'
 import {
   APPEND_THREAD,
   type Entry,

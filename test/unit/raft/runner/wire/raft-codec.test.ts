@@ -5,7 +5,7 @@
 import * as fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../../lib/base/errors.js'
-import { encode } from '../../../../../lib/base/wire/index.js'
+import { encode } from '../../../../../lib/base/wire/codec.js'
 import { type ConfState, type Entry, type Message, type MessageType, makeMessage } from '../../../../../lib/raft/core/index.js'
 import { decodeFrame, encodeFrame, frameHead } from '../../../../../lib/raft/runner/index.js'
 
