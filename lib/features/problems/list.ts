@@ -4,11 +4,13 @@
  */
 
 import type { ManagerFeature } from '../../control/manager/feature.js'
-import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
+import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
+import { joinNonEmpty } from '../../control/manager/problem-context.js'
+import { isRebooting } from '../../model/nodes/node.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
-import { withRebootsExcused } from './reboots.js'
+import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
 /**
  * A problem with its start time. `scope` is its namespace, and is absent for the cluster itself. `causes` holds the ids of
@@ -171,4 +173,19 @@ export function truncateText(text: string, charsMax: number): string {
   const start = text.slice(0, charsMax - 1).toWellFormed()
   const cutsCommand = start.split('`').length % 2 === 0
   return `${cutsCommand ? start.replace(/`skein [^`]*$/, '') : start}…`
+}
+
+/** Keeps a planned reboot from paging anyone. Its problems become critical if the host stays away. Pure. */
+function withRebootsExcused({ view, nowMs }: ProblemContext, found: readonly FoundProblem[]): readonly FoundProblem[] {
+  const isAway = (node: string | undefined): boolean => isRebooting(view.node(node ?? ''), nowMs)
+  if (![...view.nodes()].some(({ id }) => isAway(id))) return found
+  const waitsForHost = (service: string): boolean =>
+    [...view.tasksOfService(service)].some((task) => volumeOwnersOfTask(view, task).some(({ node }) => isAway(node)))
+  return found.map((problem) => {
+    const { severity, kind, node, service, outage } = problem
+    const isExcused = service === undefined ? kind === 'node' && isAway(node) : waitsForHost(service)
+    return severity === 'critical' && isExcused
+      ? { ...problem, severity: 'warning', outage: outage ?? service !== undefined }
+      : problem
+  })
 }

@@ -5,6 +5,7 @@
  */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { isLoopbackAddress } from '../../base/host-port.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import { joinCluster } from '../../control/client/connection/join-requests.js'
@@ -18,7 +19,6 @@ import type { StoredIdentity } from '../directory/state-dir.js'
 import { Bootstrap, type BootstrapEnd, bootstrapCredentials, handleLateMeet } from '../founding/bootstrap.js'
 import { type InitialClusterState, type MeetResponse, readDecided } from '../founding/founding-messages.js'
 import type { OwnKeys } from '../keys/own-keys.js'
-import { noClusterAdvice } from './join-failure.js'
 import { rejectLoneInMemory } from './lone-bootstrap.js'
 import type { StartupWatch } from './startup-watch.js'
 
@@ -203,4 +203,15 @@ async function join(
 function foundNoCluster(error: unknown): error is SkeinError {
   const isNewcomer = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'missing'
   return isNewcomer || isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
+}
+
+/** What to add to the failure of a join that no manager has responded to. Undefined if there is nothing to add. */
+function noClusterAdvice({ token, addresses }: ParsedJoinString, nowMs: number): string | undefined {
+  if (token.seed === undefined)
+    return addresses.every(isLoopbackAddress)
+      ? 'This join string has only loopback addresses. If its cluster runs on another host, set listen there, for example to 0.0.0.0:7470, and invite again'
+      : undefined
+  const expiryMs = expiryOf(token.seed)
+  if (nowMs < expiryMs) return undefined
+  return `No cluster was found, and this bootstrap token expired at ${new Date(expiryMs).toISOString()}, so it can only join. If the cluster still runs, check the network and the join addresses. To create a new, empty cluster, get a new token: skein token new`
 }

@@ -5,7 +5,9 @@
 
 import type { Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
+import { schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -15,13 +17,14 @@ import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { blobUses, describeBlobUses } from '../../../protocol/store/resources/blob/queries.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
+import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { declaredPathsOf } from '../../../protocol/store/resources/volume/locations.js'
+import type { StoreView } from '../../../protocol/store/view.js'
 import { listWithinMs } from '../../volumes/handlers.js'
 import { presentStoredRun } from '../off-site/layout.js'
 import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
 import { pinRun } from '../off-site/retention.js'
-import { awaitingCommands } from './awaiting-commands.js'
 import { deletedBindings, deletionWarning } from './deleted-data.js'
 import { hasImagePaths } from './image-paths.js'
 import { omissionsOf } from './left-out.js'
@@ -132,4 +135,16 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
     ...(files.length > 0 && { files }),
     ...(projects.length > 0 && { projects }),
   }
+}
+
+/**
+ * Returns those of the named volumes whose backup must wait for a service's backup command or `before` hook, either of which may
+ * hang.
+ */
+function awaitingCommands(view: StoreView, names: readonly string[]): readonly string[] {
+  const modeOf = backupModesOf(view)
+  // A hook delays its whole group: the volumes that are read together, because a task shares them or their paths overlap.
+  const hooks = schedulesOf(view).filter(({ backup }) => backup.before !== undefined)
+  const hooked = new Set(hooks.flatMap((each) => groupOf(view, each.names, each.node)))
+  return names.filter((name) => modeOf(name).mode === 'command' || hooked.has(name))
 }

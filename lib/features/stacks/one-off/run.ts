@@ -8,10 +8,11 @@ import type { ClientDeps } from '../../../control/client/calls.js'
 import { streamOptions } from '../../../control/client/jobs.js'
 import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
-import type { ServiceSpec } from '../../../model/spec/service.js'
+import { oneOffSpec } from '../../../model/spec/one-off.js'
+import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
-import type { JobRun } from '../../../protocol/contract/jobs.js'
+import type { JobRun, StackRunSettings } from '../../../protocol/contract/jobs.js'
 import type { StackEvent, StackRunOptions, StackSource } from '../../../protocol/contract/stacks.js'
 import { acceptEmptyData } from '../deploy/empty-data.js'
 import { type PreparedDeploy, prepareDeploy } from '../deploy/prepare.js'
@@ -21,7 +22,6 @@ import { loadSource } from '../deploy/source.js'
 import { sendFiles } from '../deploy/stack-files.js'
 import { rememberImage } from '../images/prepare.js'
 import { withVolumes } from './extra-volumes.js'
-import { runSpecOf } from './run-spec.js'
 
 const settings = ['mode', 'dependencies', 'env', 'entrypoint', 'user', 'workingDir', 'volumes', 'cwd']
 /** As in `compose up`, a run upgrades no image. */
@@ -111,4 +111,25 @@ async function writeDefinitions(flow: Workflow<StackEvent>, prepared: PreparedDe
 /** The options for a long call that is part of this one. */
 function stepOf(flow: Workflow<StackEvent>) {
   return { signal: flow.call.signal, deadlineMs: flow.remainingMs, onProgress: (event: StackEvent) => flow.emit(event) }
+}
+
+/** @param command Empty to use the service's own command. As in Compose, overriding the entrypoint drops that default. */
+function runSpecOf(
+  service: Pick<Service, 'id' | 'spec'>,
+  command: readonly string[],
+  { dependencies = true, env, entrypoint, user, workingDir }: StackRunSettings,
+): ServiceSpec {
+  const { dependsOn, task: own } = service.spec
+  const job = oneOffSpec(service, command.length > 0 || entrypoint !== undefined ? command : (own.command ?? []), env)
+  const container = { ...job.task.container, ...(entrypoint && { entrypoint }), ...(user !== undefined && { user }) }
+  return {
+    ...job,
+    // The job then waits for the same conditions as the service, such as a healthy database.
+    ...(dependencies && dependsOn && { dependsOn }),
+    task: {
+      ...job.task,
+      ...(Object.keys(container).length > 0 && { container }),
+      ...(workingDir !== undefined && { workingDir }),
+    },
+  }
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { readFileSync } from 'node:fs'
 import type { Adapter } from 'socket.io-adapter'
 import { timerMaxMs } from '../../../base/clock.js'
 import { stderrLogger } from '../../../base/loggers.js'
@@ -11,7 +12,6 @@ import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import { checkArguments, checkIntegerOption, emitAdapterWarning } from '../options.js'
 import { SkeinAdapter } from './adapter.js'
-import { appName } from './app-name.js'
 import { TopicChannel } from './channel.js'
 
 /** The prefix of the adapter's topics, its time limits, and the listener for its errors. */
@@ -66,4 +66,20 @@ export function createAdapter(
 function defaultErrorLogger(): (error: Error) => void {
   const logger = stderrLogger()
   return (error) => logger.warn({ error }, 'socket.io')
+}
+
+/** The name is sent with every message part, which has space for this many characters even at three bytes each. */
+const charsMax = 48
+
+/**
+ * The end of the name in the working directory's package.json, if it has one. It lets the adapter warn when different apps share
+ * the default topic prefix, and so receive each other's broadcasts.
+ */
+function appName(): string | undefined {
+  try {
+    const { name } = JSON.parse(readFileSync('package.json', 'utf8')) as { readonly name?: unknown }
+    return typeof name === 'string' ? name.slice(-charsMax).toWellFormed() : undefined
+  } catch {
+    return undefined // such an app cannot be told from others
+  }
 }

@@ -8,7 +8,6 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { DockerApiDeps } from '../route.js'
 import { type ReferenceTargets, withIds } from '../service-spec/references.js'
 import { toDocker } from '../service-spec/translate.js'
-import { AwaitedUpdates } from './awaited-updates.js'
 import type { TranslatedService } from './present-service.js'
 
 /** Bounds the cache. Removed services are otherwise evicted only when a client lists all services. */
@@ -104,4 +103,29 @@ function cacheKeyOf({ version, desired }: Service): string {
 /** A worker's own key reads services, but no secrets and no configs. */
 function unlessForbidden(error: unknown): undefined {
   if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
+}
+
+/** Bounds the set, because an id stays in it if its client stops polling. */
+const awaitedMax = 5_000
+
+/**
+ * Prevents the docker CLI from reporting success for an update that was rolled back. While it waits, it alternately inspects the
+ * service and lists its up-to-date tasks. A rollback that needs no new task can happen between the two requests, and the CLI
+ * would then mistake the old tasks for the new ones.
+ */
+class AwaitedUpdates {
+  /** The services that were last inspected during an update. */
+  readonly #ids = new Set<string>()
+
+  inspected({ id, rollout }: Service): void {
+    this.#ids.delete(id)
+    if (rollout === undefined || rollout.endedAt !== undefined || rollout.rollback?.isAutomatic) return
+    if (this.#ids.size >= awaitedMax) this.#ids.delete(this.#ids.values().next().value as string)
+    this.#ids.add(id)
+  }
+
+  /** True from a failed update until the next inspection. No task counts as up to date meanwhile. */
+  hasUnseenRollback({ id, rollout }: Service): boolean {
+    return rollout?.rollback?.isAutomatic === true && this.#ids.has(id)
+  }
 }

@@ -2,6 +2,8 @@
  * The proxy's server session for one client connection that uses HTTP/2. It enforces the limits on streams, headers, resets and
  * idle time. WebSockets are not offered, so clients use HTTP/1.1 for them.
  */
+
+import type { IncomingHttpHeaders } from 'node:http2'
 import * as http2 from 'node:http2'
 import type { Socket } from 'node:net'
 import type { IngressCounters } from '../counters.js'
@@ -9,7 +11,6 @@ import { ignoreError } from '../splice.js'
 import type { Downstream } from './downstream.js'
 import { Http2Downstream } from './http2-downstream.js'
 import type { httpLimits } from './limits.js'
-import { needsHttp1 } from './needs-http1.js'
 
 export interface Http2Deps {
   readonly counters: IngressCounters
@@ -132,4 +133,18 @@ export class Http2Client {
     counters.add('reset_floods')
     this.#session.destroy(new Error('too many resets'), http2.constants.NGHTTP2_ENHANCE_YOUR_CALM)
   }
+}
+
+/**
+ * True for the first request of a push by git 2.39, which Debian 12 builds on libcurl 7.88. If the flow-control window closes
+ * on the last bytes of a push, that git waits for more input from its own pipe, and no longer reads the socket. No window size
+ * rules that out. After the error HTTP_1_1_REQUIRED, libcurl repeats the request over HTTP/1.1, and pushes on that connection.
+ * A proxy that only passes git's request on might not.
+ */
+function needsHttp1(fields: IncomingHttpHeaders): boolean {
+  return (
+    fields['user-agent']?.startsWith('git/2.39.') === true &&
+    fields[':path']?.endsWith('/info/refs?service=git-receive-pack') === true &&
+    (fields['x-forwarded-for'] ?? fields.forwarded ?? fields.via) === undefined
+  )
 }
