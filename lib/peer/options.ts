@@ -83,7 +83,7 @@ export interface PeerOptions extends ThreadOptions {
   readonly labels?: Readonly<Record<string, string>> | undefined
   /**
    * Countable resources that tasks can reserve here, by kind: their ids, or a count n for the ids 0 to n - 1. For example
-   * `{ gpu: 2 }`. Give it at every start. See docs/guides/placement.md#gpus-and-other-countable-resources.
+   * `{ gpu: 2 }`. Give it at every start. See docs/guides/placement.md.
    */
   readonly genericResources?: Readonly<Record<string, number | readonly string[]>> | undefined
   /** Applies only at the first join; operators change it later. Managers run tasks too unless drained. Default 'active'. */
