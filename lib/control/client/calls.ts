@@ -88,12 +88,8 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     const result = await action()
     const goal = o?.wait === true ? goalOf(result) : undefined
     if (goal === undefined) return result
-    const timeoutMs = o?.deadlineMs === undefined ? undefined : Math.max(0, beganMs + o.deadlineMs - clock.now())
-    for await (const followed of followAndWarn([goal], {
-      ...(timeoutMs !== undefined && { timeoutMs }),
-      ...signalOf(o),
-      ...listenerOf(o),
-    })) {
+    const deadlineMs = o?.deadlineMs === undefined ? undefined : Math.max(0, beganMs + o.deadlineMs - clock.now())
+    for await (const followed of followAndWarn([goal], { deadlineMs, ...signalOf(o), ...listenerOf(o) })) {
       if (followed.state === 'failed') throw followed.error
     }
     return result

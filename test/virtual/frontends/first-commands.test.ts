@@ -37,6 +37,14 @@ t.test('a second create says that the service exists, whatever else the two woul
   t.equal((await retried()).id, (await retried()).id, 'a retry is no second create')
 })
 
+t.test('a call with wait gives up at its deadline', async (t) => {
+  const peer = await startPeer(t, { drivers: [inlineDriver({ functions: { crash: async () => 3 } })] })
+  const beganMs = clock.now()
+  const spec = { name: 'web', task: { driver: 'inline', command: ['crash'] } }
+  await t.rejects(peer.services.create(spec, { wait: true, deadlineMs: 2_000 }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+  t.ok(clock.now() - beganMs < 4_000, `after ${clock.now() - beganMs} virtual ms`)
+})
+
 t.test('a deploy whose program keeps exiting with 0 says so after two runs, and its cures work', async (t) => {
   const runs: number[] = []
   const peer = await startPeer(t, {
