@@ -90,6 +90,11 @@ export function runsOnHost(driver: string): boolean {
   return builtIn.get(driver)?.images === false
 }
 
+/** True if the driver's tasks are functions in the peer's own process. */
+export function runsFunctions(driver: string): boolean {
+  return driver === 'inline'
+}
+
 /** A task with an image has a file system and an address of its own. Only a driver with `images` gets such a task. */
 export function isContainer({ image }: Pick<Needs, 'image'>): boolean {
   return image !== undefined

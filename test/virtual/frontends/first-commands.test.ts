@@ -45,6 +45,12 @@ t.test('a call with wait gives up at its deadline', async (t) => {
   t.ok(clock.now() - beganMs < 4_000, `after ${clock.now() - beganMs} virtual ms`)
 })
 
+t.test('a function that returns at once is told to await its signal', async (t) => {
+  const peer = await startPeer(t, { drivers: [inlineDriver({ functions: { hello: async () => {} } })] })
+  const spec = { name: 'web', task: { driver: 'inline', command: ['hello'] } }
+  await t.rejects(peer.services.create(spec, { wait: true, deadlineMs: 30_000 }), { message: /await once\(signal, 'abort'\)/ })
+})
+
 t.test('a deploy whose program keeps exiting with 0 says so after two runs, and its cures work', async (t) => {
   const runs: number[] = []
   const peer = await startPeer(t, {

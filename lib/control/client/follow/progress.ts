@@ -7,6 +7,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { testMonitorMs } from '../../../base/test-settings.js'
 import { waitsForData } from '../../../model/data/volume.js'
+import { driverOf, runsFunctions } from '../../../model/nodes/driver-abilities.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { awaitsReport, gapOf, isOpen, type NodeReports, unobservedText } from '../../../model/tasks/reports.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
@@ -26,6 +27,10 @@ const briefRunMs = 60_000
 const exitLoopAdvice =
   'a server must stay in the foreground; to run it once, make it a job (--mode replicated-job) or set its restart condition to ' +
   'on-failure; to repeat it, give it a schedule (--schedule) or a restart delay of at least a minute'
+
+const returnLoopAdvice =
+  "a function's task ends when the function returns, although its timers and servers go on; end it with await once(signal, 'abort'), " +
+  "and stop them after that; to run it once, make it a job or set restart.when to 'on-failure'"
 
 export interface ProgressCheck {
   readonly progress: Progress
@@ -251,7 +256,8 @@ export function lastFailure({ specVersion }: Service, tasks: readonly Task[]): T
 
 export function failureText(service: Service, task: Task): string {
   const { name, nodeName, observed, why } = task
-  if (observed === 'complete') return `${name} keeps exiting with code 0, and is restarted each time; ${exitLoopAdvice}`
+  const advice = runsFunctions(driverOf(service.spec.task)) ? returnLoopAdvice : exitLoopAdvice
+  if (observed === 'complete') return `${name} keeps exiting with code 0, and is restarted each time; ${advice}`
   const where = nodeName === undefined ? '' : ` on ${nodeName}`
   return `${name} ${observed === 'rejected' ? 'cannot start' : 'failed'}${where}: ${why}${whereItRan(service, task)}`
 }
