@@ -22,15 +22,17 @@ export function describeEvent(event: SimEvent): string {
     case 'deliver':
       return `deliver ${event.sender === event.message.from ? '' : `by ${event.sender}: `}${describeMessage(event.message)}`
     case 'tick':
-    case 'synced':
     case 'applied':
     case 'flush':
     case 'wake':
     case 'impatient':
     case 'lease-read':
-    case 'turn':
     case 'restart':
       return `${event.type} ${event.node}`
+    case 'synced':
+      return `${event.node} finishes a write to its disk`
+    case 'turn':
+      return `${event.node} is next to campaign`
     case 'unreachable':
       return `${event.node} finds ${event.to} unreachable`
     case 'refused':

@@ -83,7 +83,10 @@ export function parseToken(input: string): JoinToken {
   if (version !== '1')
     throw badPart('version', `token version ${version ?? 'none'} is not known here; this skein knows 1, and F1 for founding`)
   if (root.length !== digestLength || !/^[0-9a-z]+$/.test(root))
-    throw badPart('root', `expected the digest of the cluster's root, ${digestLength} characters of [0-9a-z], got ${root.length}`)
+    throw badPart(
+      'root',
+      `expected ${digestLength} characters of [0-9a-z] after SKN-1-, which identify the cluster's root certificate, got ${root.length}; copy the whole string again`,
+    )
   const letter = last[0]
   if (letter !== 'm' && letter !== 'w') throw badPart('role', `expected m (manager) or w (worker), got ${letter ?? 'nothing'}`)
   const length = last.length - 1 - checksumLength

@@ -62,6 +62,7 @@ t.test('a leader that vanishes is replaced after the election timeout', async (t
     const { failoverTicks = 0 } = simulateFailover({ seed: 1, incident: 'leader-vanishes', electionTicks, trace })
     t.ok(failoverTicks >= electionTicks - 2 && failoverTicks < 5 * electionTicks, `${failoverTicks} ticks`)
     t.equal(lines.filter((line) => line.includes('becomes the leader')).length, 2)
+    t.match(lines.join('\n'), /\d finishes a write to its disk/)
   }
   t.throws(() => simulateFailover({ seed: 1, incident: 'leader-vanishes', electionTicks: 1 }), { message: /electionTicks/ })
 })
