@@ -37,6 +37,7 @@ export {
   type InlineFunction,
   inlineDriver,
 } from '../runtime/drivers/inline/inline-driver.js'
+export type { MinimalDriver, MinimalUnit } from '../runtime/drivers/minimal-driver.js'
 export { type ProcessDriverOptions, processDriver } from '../runtime/drivers/process/process-driver.js'
 export { DriverRegistry } from '../runtime/drivers/registry.js'
 export type { TaskBlobs } from '../runtime/drivers/task-blobs.js'

@@ -5,7 +5,7 @@
 import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { messageOf, SkeinError } from '../base/errors.js'
-import type { RuntimeDriver } from '../runtime/drivers/driver.js'
+import type { MinimalDriver } from '../runtime/drivers/minimal-driver.js'
 
 export const driverModuleMessage =
   "expected the URL of a module whose default export is the list of drivers, such as new URL('./drivers.mjs', import.meta.url)"
@@ -15,7 +15,7 @@ export function isModule(drivers: unknown): drivers is URL | string {
 }
 
 /** The caller validates the list's items. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export async function loadDrivers(module: URL | string): Promise<readonly RuntimeDriver[]> {
+export async function loadDrivers(module: URL | string): Promise<readonly MinimalDriver[]> {
   const got = String(module)
   const rejection = (message: string, cause?: unknown): SkeinError =>
     new SkeinError(

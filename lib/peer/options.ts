@@ -21,8 +21,8 @@ import { isAddressRange } from '../model/traffic/address-ranges.js'
 import type { AcmeOptions, HttpPorts } from '../model/traffic/http-route.js'
 import { integerInRange, mapOf } from '../model/validate.js'
 import type { AnyMachine, MachineMaker } from '../protocol/contract/apps/machines.js'
-import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 import { inlineDriver } from '../runtime/drivers/inline/inline-driver.js'
+import { driverProblem, type MinimalDriver } from '../runtime/drivers/minimal-driver.js'
 import { processDriver } from '../runtime/drivers/process/process-driver.js'
 import { listenNone } from './address/listen.js'
 import type { ThreadOptions } from './thread-options.js'
@@ -98,7 +98,7 @@ export interface PeerOptions extends ThreadOptions {
    * A list, or the URL or absolute path of a module whose default export is that list. `thread` needs the module.
    * Default: the process driver, and inline with no functions.
    */
-  readonly drivers?: readonly RuntimeDriver[] | URL | string | undefined
+  readonly drivers?: readonly MinimalDriver[] | URL | string | undefined
   /**
    * The app's state machines by name. Give them to every peer that is or may become a manager. An object serves `default`, and a
    * function makes one for each namespace. See docs/guides/state-machines.md.
@@ -153,7 +153,7 @@ export interface ResolvedPeerOptions {
   /** False if `availability` was not given. */
   readonly isAvailabilityExplicit: boolean
   readonly votingRule: VotingRule
-  readonly drivers: readonly RuntimeDriver[]
+  readonly drivers: readonly MinimalDriver[]
   readonly machines: ReadonlyMap<string, AnyMachine | MachineMaker>
   readonly keepTasks: boolean
   readonly logs: { readonly keepMs: number; readonly bytesMax: number }
@@ -225,7 +225,10 @@ const schema = v.strictObject({
   drivers: v.optional(
     v.array(
       v.pipe(
-        v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'),
+        v.custom<MinimalDriver>(
+          (value) => driverProblem(value) === undefined,
+          ({ input }) => driverProblem(input) ?? '',
+        ),
         v.rawCheck(({ dataset, addIssue }) => {
           const { issues } = v.safeParse(
             v.optional(v.array(v.picklist(driverAbilities))),
@@ -379,14 +382,8 @@ function nameOfHost(hostname: string): string {
   return plain.slice(0, 50) || 'node'
 }
 
-export function defaultDrivers(dir: string | undefined): readonly RuntimeDriver[] {
+export function defaultDrivers(dir: string | undefined): readonly MinimalDriver[] {
   return [processDriver(dir === undefined ? {} : { dir: join(dir, 'tasks') }), inlineDriver({ functions: {} })]
-}
-
-function isDriver(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return false
-  const { name, describe, prepare } = value as Partial<RuntimeDriver>
-  return typeof name === 'string' && typeof describe === 'function' && typeof prepare === 'function'
 }
 
 /**

@@ -13,7 +13,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url))
  * Types that are exempt because they are not options: records that skein creates and takes back, and what it passes to a driver.
  */
 const exemptTypes =
-  /^(Service|Progress|Remark|BackupEvent|LeftOut|Stack|DesiredStack|RuntimeDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
+  /^(Service|Progress|Remark|BackupEvent|LeftOut|Stack|DesiredStack|RuntimeDriver|MinimalDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
 /** Files that are exempt, such as those of specs, whose types also describe what the cluster stores and returns. */
 const exemptFiles = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
 

@@ -10,7 +10,8 @@ import type { Mount } from '../../model/data/mount.js'
 import { type DriverAbility, driverAbilities } from '../../model/nodes/driver-abilities.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { hasOwnAddress } from '../../model/traffic/port.js'
-import type { Assigned, RuntimeDriver, Unit } from '../../runtime/drivers/driver.js'
+import type { Assigned, Unit } from '../../runtime/drivers/driver.js'
+import { driverProblem, type MinimalDriver, withUnitDefaults } from '../../runtime/drivers/minimal-driver.js'
 import { plainTask } from './plain-task.js'
 import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
 
@@ -41,13 +42,16 @@ export interface DriverSuite {
   /** Appears in the names of the tests. */
   readonly name: string
   /** A fresh driver; the suite closes it. */
-  readonly make: () => RuntimeDriver | Promise<RuntimeDriver>
+  readonly make: () => MinimalDriver | Promise<MinimalDriver>
   /** The commands that make this driver's tasks do what the tests need. */
   readonly commands: DriverCommands
   /** Turns one of `commands` into fields of the spec, for a driver that needs an image or options. */
   readonly spec?: ((command: readonly string[]) => Partial<Assigned['spec']>) | undefined
-  /** The driver's size limit for one task's log. The flood test writes several times as much. */
-  readonly logBytesMax: number
+  /**
+   * The driver's size limit for one task's log. The flood test writes several times as much. Omit it if the units have no `logs`.
+   * The tests that read a task's output are then left out.
+   */
+  readonly logBytesMax?: number | undefined
   /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
   readonly keepsLogs?: boolean | undefined
   /** The runtime keeps one log for both streams, so the driver reports every line as stdout. */
@@ -76,7 +80,7 @@ const neverAborted = new AbortController().signal
  */
 export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverSuite): Promise<void> {
   const t = suiteTestOf(runner)
-  const { commands } = suite
+  const { commands, logBytesMax = 0 } = suite
   warnOfUnknownOptions('testDriver', suite, [
     'name',
     'make',
@@ -89,7 +93,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
   ])
   const check = (
     name: string,
-    body: (t: SuiteTest, make: PrepareUnit, driver: RuntimeDriver) => Promise<void>,
+    body: (t: SuiteTest, make: PrepareUnit, driver: MinimalDriver) => Promise<void>,
   ): PromiseLike<unknown> =>
     t.test(`${suite.name}: ${name}`, async (t) => {
       const driver = await suite.make()
@@ -98,8 +102,10 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
         await body(
           t,
           async (command, more) => {
-            const unit = await driver.prepare(makeAssignment(suite, command, more), neverAborted)
+            const prepared = await driver.prepare(makeAssignment(suite, command, more), neverAborted)
+            const unit = withUnitDefaults(prepared)
             units.push(unit)
+            if (prepared.logs && suite.logBytesMax === undefined) t.ok(false, 'the unit has logs: give the suite `logBytesMax`')
             return unit
           },
           driver,
@@ -110,13 +116,17 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
         await driver.close?.()
       }
     })
+  const checkOutput: typeof check = suite.logBytesMax === undefined ? async () => {} : check
 
   await t.test(`${suite.name}: reports its name and its resources`, async (t) => {
     const driver = await suite.make()
-    const { cpus, memoryBytes } = await driver.describe()
+    t.equal(driverProblem(driver), undefined, 'a peer accepts it')
     t.ok(driver.name.length > 0, 'a name')
-    t.ok(cpus > 0, 'at least some of a CPU')
-    t.ok(memoryBytes > 0, 'at least some memory')
+    if (driver.describe) {
+      const { cpus, memoryBytes } = await driver.describe()
+      t.ok(cpus > 0, 'at least some of a CPU')
+      t.ok(memoryBytes > 0, 'at least some memory')
+    }
     await driver.close?.()
   })
 
@@ -166,14 +176,14 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.ok(Number.isInteger((await unit.wait()).code), 'wait resolves with an exit code')
   })
 
-  await check('stops a unit that obeys long before its grace is over', async (t, make) => {
+  await checkOutput('stops a unit that obeys long before its grace is over', async (t, make) => {
     const unit = await running(make, commands.sleep)
     await unit.stop(longMs)
     const end = await unit.wait()
     t.ok(end.code !== forcedCode, `it was not forced, so its code is not ${forcedCode}`)
   })
 
-  await check('forces a unit that ignores the stop signal, and says so', async (t, make) => {
+  await checkOutput('forces a unit that ignores the stop signal, and says so', async (t, make) => {
     const unit = await running(make, commands.ignoreStop)
     await unit.stop(shortMs)
     const end = await unit.wait()
@@ -191,14 +201,14 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.ok(Number.isInteger((await unit.wait()).code))
   })
 
-  await check('gives the task the environment of its spec', async (t, make) => {
+  await checkOutput('gives the task the environment of its spec', async (t, make) => {
     const unit = await make(commands.printEnv('GREETING'), { env: { GREETING: 'hello from the spec' } })
     await unit.start(neverAborted)
     await unit.wait()
     t.equal((await linesOf(unit))[0]?.text, 'hello from the spec')
   })
 
-  await check('keeps lines with stream and time, in order within a stream', async (t, make) => {
+  await checkOutput('keeps lines with stream and time, in order within a stream', async (t, make) => {
     const texts = ['one', '', 'two words', 'ünïcödé ✓', '  spaces  ']
     const printed = texts.map((text) => ({ stream: 'stdout' as const, text }))
     const unit = await make(commands.print([...printed, { stream: 'stderr', text: 'oops' }]))
@@ -223,7 +233,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.equal((await linesOf(unit, { tail: 0 })).length, 0, 'none')
   })
 
-  await check('keeps the lines of a unit that has ended until it is removed', async (t, make) => {
+  await checkOutput('keeps the lines of a unit that has ended until it is removed', async (t, make) => {
     const unit = await make(
       commands.print([
         { stream: 'stdout', text: 'first' },
@@ -237,7 +247,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.equal((await linesOf(unit)).length, 0)
   })
 
-  await check('follows a log until the unit ends', async (t, make) => {
+  await checkOutput('follows a log until the unit ends', async (t, make) => {
     const unit = await make(commands.sleep)
     const followed = linesOf(unit, { follow: true })
     await unit.start(neverAborted)
@@ -246,7 +256,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.equal((await followed)[0]?.text, 'ready')
   })
 
-  await check('stops following when the reader aborts', async (t, make) => {
+  await checkOutput('stops following when the reader aborts', async (t, make) => {
     const unit = await running(make, commands.sleep)
     const reader = new AbortController()
     const seen: string[] = []
@@ -257,16 +267,16 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.equal(seen.join(), 'ready')
   })
 
-  await check('keeps the newest lines of a flood, and no more than its bound', async (t, make) => {
+  await checkOutput('keeps the newest lines of a flood, and no more than its bound', async (t, make) => {
     const lineBytes = 1000
-    const lines = Math.ceil((suite.logBytesMax * 4) / lineBytes)
+    const lines = Math.ceil((logBytesMax * 4) / lineBytes)
     const unit = await make(commands.flood(lines, lineBytes))
     await unit.start(neverAborted)
     t.equal((await unit.wait()).code, 0)
     const retained = await linesOf(unit)
     const retainedBytes = sumBy(retained, ({ text }) => Buffer.byteLength(text))
     t.ok(retained.length > 0, 'some lines are kept')
-    t.ok(retainedBytes <= suite.logBytesMax, `within the bound, got ${retainedBytes} of ${suite.logBytesMax}`)
+    t.ok(retainedBytes <= logBytesMax, `within the bound, got ${retainedBytes} of ${logBytesMax}`)
     t.ok(retained.at(-1)?.text.length === lineBytes, 'the last line is whole')
     t.ok(retained[0]?.text !== 'ready', 'the oldest went first')
   })
@@ -322,7 +332,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
 }
 
 /** Checks that the optional features which the driver lists in `abilities` match what it really supports. */
-async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUnit, driver: RuntimeDriver): Promise<void> {
+async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUnit, driver: MinimalDriver): Promise<void> {
   const { commands, mount } = suite
   const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true
   const specOf = (command: readonly string[]): Assigned['spec'] => makeAssignment(suite, command).spec
@@ -341,12 +351,12 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUni
   if (unit.stats) t.ok((await unit.stats(neverAborted)).memoryBytes >= 0, 'stats: a measurement')
 
   // On a host where it cannot enforce a limit, a driver that declares limits rejects the task.
-  const { limits } = await driver.describe()
+  const limits = (await driver.describe?.())?.limits
   const limited = () => make(commands.sleep, { limit: { cpuNanos: 5e8, memoryBytes: 2 ** 28 } })
   const keepsLimits = limits === 'enforced' || (can('limits') && !(await succeeds(limited)))
   t.equal(keepsLimits, can('limits'), 'limits: declared if describe() reports that they are enforced')
 
-  if (!can('mounts')) return
+  if (!can('mounts') || suite.logBytesMax === undefined) return
   if (mount === undefined || commands.writeFile === undefined || commands.printFile === undefined)
     return void t.ok(false, 'mounts: give the suite `mount`, `commands.writeFile` and `commands.printFile`')
   const path = `${mount.target}/note`

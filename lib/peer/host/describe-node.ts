@@ -5,7 +5,8 @@ import type { GenericIds } from '../../model/nodes/generic.js'
 import type { DriverStatus, NodeDescription } from '../../model/nodes/node.js'
 import { callDriver, type DriverCaller } from '../../runtime/agent/driver-calls.js'
 import { declarationsOf } from '../../runtime/drivers/declaration.js'
-import type { DriverDescription, RuntimeDriver } from '../../runtime/drivers/driver.js'
+import type { DriverDescription } from '../../runtime/drivers/driver.js'
+import type { MinimalDriver } from '../../runtime/drivers/minimal-driver.js'
 import { thisHost } from './system-info.js'
 
 /**
@@ -14,7 +15,7 @@ import { thisHost } from './system-info.js'
  * @param probeErrors The errors from probing the drivers, by driver name.
  */
 export async function describeNode(
-  drivers: readonly RuntimeDriver[],
+  drivers: readonly MinimalDriver[],
   generic: GenericIds | undefined,
   probeErrors: ReadonlyMap<string, string>,
   caller: DriverCaller,
@@ -22,7 +23,7 @@ export async function describeNode(
   const { hostname, os, arch, pid, ...own } = thisHost()
   // The tasks of a remote driver use none of this host's processors and memory.
   const remote = drivers.find(({ abilities }) => abilities?.includes('remote'))
-  const describe = async () => checkCapacity((await remote?.describe()) ?? own)
+  const describe = async () => checkCapacity((await remote?.describe?.()) ?? own)
   const { cpus, memoryBytes } = await (remote === undefined ? own : callDriver(remote, 'describe', describe, caller))
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) => {

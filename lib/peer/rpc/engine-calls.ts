@@ -10,15 +10,15 @@ import type { FilesReport } from '../../model/data/files.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
-import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
 import type { DataHost } from '../../runtime/drivers/engine-data.js'
 import type { EngineMethod, EngineStoreHost } from '../../runtime/drivers/engine-store.js'
+import type { MinimalDriver } from '../../runtime/drivers/minimal-driver.js'
 import { readParameters } from './read-parameters.js'
 
 const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) })
 
 /** Handles `agent.engine`. Only managers may call it, and they have validated the parameters. */
-export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
+export async function callEngine(drivers: readonly MinimalDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
   const { method, params } = readParameters(requestSchema, request)
   // `store` is a driver's interface to its engine's images and volumes. Its methods are spread over several optional groups,
   // which are searched in order.

@@ -10,7 +10,7 @@ import type { ManagerOptions } from '../../control/manager/options.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
 import { wireNameOf } from '../../protocol/contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../protocol/contract/envelope.js'
-import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
+import type { MinimalDriver } from '../../runtime/drivers/minimal-driver.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 import { callEngine } from './engine-calls.js'
 
@@ -55,7 +55,7 @@ export function engineSender(
   pool: LinkPool,
   clock: Clock,
   self: string,
-  drivers: readonly RuntimeDriver[],
+  drivers: readonly MinimalDriver[],
 ): ManagerOptions['sendToEngine'] {
   return async (to, request, deadlineMs, signal) => {
     if (to === self) return await callEngine(drivers, request, signal)

@@ -18,6 +18,7 @@ import {
 } from '../../protocol/contract/peers/session.js'
 import type { DriverHost, RuntimeDriver } from '../drivers/driver.js'
 import { attachDriver, releaseDriver } from '../drivers/driver-users.js'
+import type { MinimalDriver } from '../drivers/minimal-driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
 import { openSession, runSession, type SessionParts } from './agent-session.js'
@@ -54,7 +55,7 @@ export interface AgentOptions {
   /** The host:port at which this peer accepts links. Called again for each session. */
   readonly address: () => string
   /** The agent closes each driver when it stops, unless another agent still uses it. */
-  readonly drivers: readonly RuntimeDriver[]
+  readonly drivers: readonly MinimalDriver[]
   /** The ids of the node's generic resources. */
   readonly generic?: GenericIds
   /** The path in the peer's data directory that the named driver may use. Undefined if the peer has no directory. */
@@ -139,7 +140,8 @@ export class Agent implements AsyncDisposable {
     this.#options = options
     this.#logger = options.logger ?? silentLogger
     this.#reporter = new StatusReporter(options.rows)
-    this.#registry = new DriverRegistry(options.drivers)
+    // The registry is public, and keeps its type. Whatever calls `prepare` or `recover` takes a `MinimalDriver` from it.
+    this.#registry = new DriverRegistry(options.drivers as readonly RuntimeDriver[])
     this.#db = options.storage === undefined ? noTaskRows : new TaskDb(options.storage)
     if (options.logs !== undefined) {
       const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir, options.logs.raftDir)

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { invokeCallback, kindOf, warnIfSlow } from '../../base/user-code.js'
-import type { RuntimeDriver } from '../drivers/driver.js'
+import type { MinimalDriver } from '../drivers/minimal-driver.js'
 
 const stopWaitMs = 5_000
 
@@ -20,8 +20,8 @@ export interface DriverCaller {
 
 /** Logs a call that fails or takes long. @throws {SkeinError} ERR_SKEIN_ABORTED, or what the call throws */
 export async function callDriver<T>(
-  driver: RuntimeDriver,
-  method: keyof RuntimeDriver,
+  driver: MinimalDriver,
+  method: keyof MinimalDriver,
   call: () => Promise<T>,
   { clock, logger, signal }: DriverCaller,
 ): Promise<T> {

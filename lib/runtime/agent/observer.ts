@@ -6,12 +6,12 @@
 import { type Clock, dayMs } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { gapReasonMax, type ObservationReport, type ReportedGap } from '../../protocol/contract/peers/session.js'
-import type { RuntimeDriver } from '../drivers/driver.js'
+import type { MinimalDriver } from '../drivers/minimal-driver.js'
 import { responseWithin } from './waits.js'
 
 export interface ObserverDeps {
   readonly clock: Clock
-  drivers(): Iterable<RuntimeDriver>
+  drivers(): Iterable<MinimalDriver>
   /** The ids of the driver's tasks that start or run. */
   tasksOf(driver: string): Iterable<string>
 }
@@ -148,7 +148,7 @@ export class ObservationTracker {
   }
 
   /** Never rejects. */
-  async #ping(driver: RuntimeDriver, pings: Pings): Promise<void> {
+  async #ping(driver: MinimalDriver, pings: Pings): Promise<void> {
     const [{ clock }, { signal }] = [this.#deps, this.#closed]
     const [sentMs, over] = [clock.now(), new AbortController()]
     pings.isPending = true

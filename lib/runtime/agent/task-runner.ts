@@ -23,7 +23,8 @@ import { type DesiredState, isTerminal, taskStateRank } from '../../model/tasks/
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
-import type { KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
+import type { KeptLog, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
+import { type MinimalDriver, withUnitDefaults } from '../drivers/minimal-driver.js'
 import { assignedOf, type TaskPayloads } from './driver-input.js'
 import type { GenericPool } from './generic-pool.js'
 import { earlyExitReason } from './health-rules.js'
@@ -54,7 +55,7 @@ export interface TaskRunnerOptions extends TaskChecksOptions {
   /** The task's log from before a restart of the agent. */
   readonly retainedLog?: KeptLog | undefined
   /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER */
-  readonly driver: (name: string) => RuntimeDriver
+  readonly driver: (name: string) => MinimalDriver
   /** The task's secrets and configs by target, once they have arrived. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
   readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
   /** A promise for each task that must exit before this one starts. They never reject. */
@@ -333,7 +334,7 @@ export class TaskRunner {
       // Tasks share their spec, so the driver gets a copy that it may change.
       work = invokeCallback('prepare', () =>
         driver.prepare({ ...assigned, spec: copyInput(specFor(driver, assigned.spec)) }, signal),
-      )
+      ).then(withUnitDefaults)
       this.#setUnit(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
         return refused(

@@ -24,7 +24,7 @@ export const stopExtraMs = 5_000
 /** A slow clean-up hides the cause of a failed start for at most this long. */
 const reportCauseMs = 200
 
-const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
+const unitParts = ['start', 'wait', 'stop'] as const satisfies readonly (keyof Unit)[]
 
 interface LifecycleOptions {
   readonly task: AssignedTask

@@ -2,7 +2,8 @@
 import { inspect, types } from 'node:util'
 import { kindOf, warnOfFailure, warnProcess } from '../../base/user-code.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
-import type { KeptLog, RuntimeDriver } from '../drivers/driver.js'
+import type { KeptLog } from '../drivers/driver.js'
+import type { MinimalDriver } from '../drivers/minimal-driver.js'
 
 /** Reports that a field of a line, or the `line` itself, is not what was expected. */
 type Complain = (field: string, problem: string) => void
@@ -13,7 +14,7 @@ const lineSizeMax = 1024 * 1024
 const leastEpochMs = 1e12
 
 /** The fields that each driver has been warned about. */
-const reported = new WeakMap<RuntimeDriver, Set<string>>()
+const reported = new WeakMap<MinimalDriver, Set<string>>()
 
 /**
  * The driver's `logs` method may be async by mistake. A failure is also emitted as a warning, because the reader may be the node's
@@ -22,7 +23,7 @@ const reported = new WeakMap<RuntimeDriver, Set<string>>()
  * every read, because they tell the log collector which lines it has stored already.
  */
 export async function* checkedLines(
-  driver: RuntimeDriver,
+  driver: MinimalDriver,
   log: KeptLog,
   options: LogOptions,
   startedAt: Date,

@@ -3,7 +3,8 @@
  * its tasks, so that waits for the last peer.
  */
 import { notifyListener } from '../../base/user-code.js'
-import type { DriverHost, RuntimeDriver } from './driver.js'
+import type { DriverHost } from './driver.js'
+import type { MinimalDriver } from './minimal-driver.js'
 
 interface Use {
   readonly users: Set<object>
@@ -11,10 +12,10 @@ interface Use {
   attached: number
 }
 
-const uses = new WeakMap<RuntimeDriver, Use>()
+const uses = new WeakMap<MinimalDriver, Use>()
 
 /** @param user Stands for the peer. @throws what the driver's `attach` throws */
-export function attachDriver(driver: RuntimeDriver, user: object, host: DriverHost): void {
+export function attachDriver(driver: MinimalDriver, user: object, host: DriverHost): void {
   notifyListener(`driver ${driver.name}: attach`, driver.attach?.bind(driver), host)
   const use = uses.get(driver) ?? { users: new Set(), attached: 0 }
   uses.set(driver, use)
@@ -23,12 +24,12 @@ export function attachDriver(driver: RuntimeDriver, user: object, host: DriverHo
 }
 
 /** True if another peer has attached the driver first. What the driver holds then belongs to that peer's tasks. */
-export function isSecondUse(driver: RuntimeDriver): boolean {
+export function isSecondUse(driver: MinimalDriver): boolean {
   return (uses.get(driver)?.attached ?? 0) > 1
 }
 
 /** Closes the driver unless another peer uses it. It gets one `close` for each `attach`, because it may count them. */
-export async function releaseDriver(driver: RuntimeDriver, user: object): Promise<void> {
+export async function releaseDriver(driver: MinimalDriver, user: object): Promise<void> {
   const use = uses.get(driver)
   use?.users.delete(user)
   if (use !== undefined && use.users.size > 0) return

@@ -15,7 +15,10 @@ import type { ContainerRoutes } from './container-routes.js'
 import type { EngineStore } from './engine-store.js'
 import type { TaskBlobs } from './task-blobs.js'
 
-/** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
+/**
+ * Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. A driver of your own needs
+ * only the members of `MinimalDriver`.
+ */
 export interface RuntimeDriver {
   /** What a spec gives as `task.driver` to choose this driver. */
   readonly name: string

@@ -96,7 +96,7 @@ function unitRow(method: string, outcomes: Outcomes, use?: Use): Row {
 
 function driverRow(method: string, outcomes: Outcomes): Row {
   return {
-    covers: [`RuntimeDriver.${method}`],
+    covers: [`${['describe', 'prepare', 'recover'].includes(method) ? 'Minimal' : 'Runtime'}Driver.${method}`],
     named: new RegExp(`driver toy: .*${method}|could not ${method}`),
     outcomes,
     run: (cell) =>

@@ -5,8 +5,9 @@
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { invokeCallback } from '../../../base/user-code.js'
-import type { KeptLog, RuntimeDriver } from '../../drivers/driver.js'
+import type { KeptLog } from '../../drivers/driver.js'
 import { isSecondUse } from '../../drivers/driver-users.js'
+import type { MinimalDriver } from '../../drivers/minimal-driver.js'
 import { callDriver, type DriverCaller, requireMapByTask } from '../driver-calls.js'
 
 export class EarlierLogs {
@@ -18,7 +19,7 @@ export class EarlierLogs {
   }
 
   /** Collects the logs of earlier tasks. Never rejects, because the node works without them. */
-  async find(drivers: readonly RuntimeDriver[], caller: DriverCaller): Promise<void> {
+  async find(drivers: readonly MinimalDriver[], caller: DriverCaller): Promise<void> {
     for (const driver of drivers.filter((each) => !isSecondUse(each))) {
       try {
         const retained = await callDriver(driver, 'kept', async () => requireMapByTask('kept', await driver.kept?.()), caller)

@@ -7,7 +7,8 @@ import { effectiveHealth } from '../../../model/spec/health.js'
 import { isTerminal, type TaskState, taskStateRank } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import { type AssignedTask, reportedStates, type TaskReport } from '../../../protocol/contract/peers/session.js'
-import type { RuntimeDriver, Unit } from '../../drivers/driver.js'
+import type { Unit } from '../../drivers/driver.js'
+import { type MinimalDriver, withUnitDefaults } from '../../drivers/minimal-driver.js'
 import { callDriver, type DriverCaller, requireMapByTask } from '../driver-calls.js'
 import { assignedOf } from '../driver-input.js'
 import { specFor } from '../stored-image.js'
@@ -36,7 +37,7 @@ function reportableState(state: TaskState): TaskState {
 
 /** Asks the driver for the units of tasks that may still run. Without `recover`, no unit outlives the peer. */
 export async function recoverWith(
-  driver: RuntimeDriver,
+  driver: MinimalDriver,
   rows: readonly StoredTask[],
   node: string,
   caller: DriverCaller,
@@ -44,13 +45,14 @@ export async function recoverWith(
   const tasks = rows
     .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
     .map(({ task }) => assignedOf(structuredClone(task), node))
-  return await callDriver(
+  const units = await callDriver(
     driver,
     'recover',
     async () =>
       requireMapByTask('recover', await driver.recover?.(tasks.map((task) => ({ ...task, spec: specFor(driver, task.spec) })))),
     caller,
   )
+  return new Map(units.entries().map(([id, unit]) => [id, withUnitDefaults(unit)]))
 }
 
 export function mayRun({ state }: TaskReport): boolean {

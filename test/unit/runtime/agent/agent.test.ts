@@ -92,7 +92,7 @@ t.test('a driver whose prepare() gives no unit has the task rejected, with what 
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'rejected')
-  t.match(manager.reports.flat().at(-1)?.message, /driver fake: .* no unit: it has no start, wait, stop, remove, logs/)
+  t.match(manager.reports.flat().at(-1)?.message, /driver fake: .* no unit: it has no start, wait, stop$/)
 })
 
 t.test('a stopping agent gives up on a hung driver shortly after the grace period', async (t) => {
