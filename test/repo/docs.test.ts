@@ -21,7 +21,7 @@ function runBlock(t: { teardown(action: () => void): void }, name: string, code:
 }
 
 t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60_000 }, async (t) => {
-  const [code] = blocks(page('guides/clusters'), 'js')
+  const [, code] = blocks(page('guides/clusters'), 'js')
   const { status, stdout, stderr } = runBlock(t, 'clusters', code as string)
   t.equal(status, 0, stderr)
   t.equal(stdout, 'true m1 hello\n')

@@ -11,6 +11,7 @@ export const documents = [
   ...['docs', 'contributing'].flatMap((dir) =>
     readdirSync(join(root, dir), { recursive: true, encoding: 'utf8' }).map((name) => `${dir}/${name}`),
   ),
+  'lib/raft/README.md',
   'test/README.md',
   'bench/RESULTS.md',
 ].filter((path) => path.endsWith('.md'))

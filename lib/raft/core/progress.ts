@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.js'
 import type { RaftId } from './state.js'
 
 /**
- * How the leader replicates to a follower (diagram in raft/README.md).
+ * How the leader replicates to a follower (diagram in contributing/internals/raft.md).
  * - probe: the match index is unknown, so the leader sends one append per heartbeat or response.
  * - replicate: the logs match, so the leader pipelines appends.
  * - snapshot: the needed entries are compacted, so the leader sends no appends until the snapshot has arrived.

@@ -2,7 +2,8 @@
  * Connects the pure Raft core to a disk, a clock and a transport. The core decides what to write, send and apply; the runner does
  * that work in a safe order, and returns the results to callers that propose commands or read. Every member of a Raft group runs
  * one.
- * Source: Ongaro 2014 §3.8, §4, §5, §6.3, §6.4, §10.2.1. The ordering rules are in ../README.md.
+ * Source: Ongaro 2014 §3.8, §4, §5, §6.3, §6.4, §10.2.1. The ordering rules are in
+ * contributing/internals/raft.md.
  *
  * May import: base, wire, raft/core, raft/wal. Must never know: what entries mean, how links work, who is alive.
  * @module

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { blocks, page } from '../../support/documents.js'
+import { blocks, page, read } from '../../support/documents.js'
 import { installProject, run, slow } from './support.js'
 
 const dir = await installProject(t, 'vitest')
@@ -17,10 +17,10 @@ t.test('Vitest runs a peer and the example of the manual without any configurati
   t.has(JSON.parse(report), { success: true, numPassedTests: 3 })
 })
 
-// `testDriver` is skein's conformance suite for task drivers. The guide's files hold a sample driver and the test that calls it.
-t.test("Vitest runs testDriver on the guide's driver", slow, async (t) => {
-  for (const [, name = '', code = ''] of page('guides/write-a-driver').matchAll(/^```js\n\/\/ (thread\S+)\n([\s\S]*?)^```$/gm))
-    writeFileSync(join(dir, name), code.replace("'node:test'", "'vitest'"))
+// `testDriver` is skein's conformance suite for task drivers. The example holds a sample driver and the test that calls it.
+t.test("Vitest runs testDriver on the example's driver", slow, async (t) => {
+  for (const name of ['thread-driver.mjs', 'thread-driver.test.mjs'])
+    writeFileSync(join(dir, name), read(`examples/thread-driver/${name}`).replace("'node:test'", "'vitest'"))
   const report = await run(dir, [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json', 'thread-driver'], {
     TMPDIR: dir,
   })

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { freshDir } from '../../cluster/support.js'
-import { blocks, page, root } from '../../support/documents.js'
+import { blocks, page, read, root } from '../../support/documents.js'
 
 interface Program {
   readonly prints: RegExp
@@ -74,6 +74,18 @@ for (const [guide, program] of Object.entries(programs)) {
     t.match(await runNode(t, { 'main.mjs': code }, ['main.mjs'], program), program.prints)
   })
 }
+
+for (const guide of ['functions', 'raft-core']) {
+  t.test(`the program of ${guide}.md prints the lines that the page shows`, { ...options }, async (t) => {
+    const text = page(`guides/${guide}`)
+    const stdout = await runNode(t, { 'main.mjs': blocks(text, 'js')[0] ?? '' }, ['main.mjs'])
+    t.strictSame(stdout.split('\n').toSorted(), blocks(text, 'text')[0]?.split('\n').toSorted())
+  })
+}
+
+t.test('the program of the Raft guide reads its write from a follower', { ...options }, async (t) => {
+  t.equal(await runNode(t, { 'main.mjs': blocks(read('lib/raft/README.md'), 'js')[0] ?? '' }, ['main.mjs']), 'green\n')
+})
 
 t.test('the check of install.md prints what the page shows', { ...options }, async (t) => {
   const install = page('start/install')

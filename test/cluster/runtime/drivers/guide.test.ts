@@ -1,9 +1,8 @@
-// Extracts the example files from docs/guides/write-a-driver.md and runs them. `thread-driver.mjs` is a custom task driver, and
-// `app.mjs` runs a service on it. `thread-driver.test.mjs` runs the contract suite, the conformance tests that every driver must
-// pass. A code block's first line names its file.
+// Runs the first driver of docs/guides/write-a-driver.md, and the complete one in examples/thread-driver. The contract suite is
+// the conformance tests for drivers. A code block's first line names its file.
 import '../../../support/short-watch.js'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -13,6 +12,7 @@ import { page, root } from '../../../support/documents.js'
 const cwd = mkdtempSync(join(root, 'dist', 'docs-driver-'))
 t.teardown(() => rmSync(cwd, { recursive: true, force: true }))
 t.setTimeout(120_000)
+cpSync(join(root, 'examples/thread-driver'), cwd, { recursive: true })
 for (const [, name = '', code = ''] of page('guides/write-a-driver').matchAll(/^```js\n\/\/ (\S+)\n([\s\S]*?)^```$/gm))
   writeFileSync(join(cwd, name), code)
 
@@ -20,7 +20,11 @@ async function outputOf(...args: string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, args, { cwd, timeout: 100_000 })).stdout
 }
 
-t.test("the guide's driver runs a service with a volume, and passes the contract suite", async (t) => {
+t.test("the guide's first driver runs a service, and stops it", async (t) => {
+  t.equal(await outputOf('hello-app.mjs'), 'hello from a thread\n')
+})
+
+t.test("the example's driver runs a service with a volume, and passes the contract suite", async (t) => {
   const [app, suite] = await Promise.all([outputOf('app.mjs'), outputOf('--test-reporter=tap', 'thread-driver.test.mjs')])
   t.equal(app, `my notes are in ${join('volumes', 'notes')}\none\n`)
   t.match(suite, /^ok \d+ - thread: does what it declares/m)
