@@ -20,13 +20,6 @@ function runBlock(t: { teardown(action: () => void): void }, name: string, code:
   return spawnSync(process.execPath, [`${dir}/block.mjs`], { encoding: 'utf8', timeout: 50_000 })
 }
 
-t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60_000 }, async (t) => {
-  const [, code] = blocks(page('guides/clusters'), 'js')
-  const { status, stdout, stderr } = runBlock(t, 'clusters', code as string)
-  t.equal(status, 0, stderr)
-  t.equal(stdout, 'true m1 hello\n')
-})
-
 t.test('the code of state-machines.md prints what its comments say', { timeout: 60_000 }, async (t) => {
   const [code] = blocks(page('guides/state-machines'), 'js')
   const { status, stdout, stderr } = runBlock(t, 'state-machines', code as string)

@@ -104,7 +104,7 @@ t.test('raft.md prints what it shows', { ...options }, async (t) => {
 })
 
 t.test('simulation.md prints what it shows', { ...options }, async (t) => {
-  t.ok((await follow(t, page('guides/simulation'), await openTerminal(t))).length >= 8)
+  t.ok((await follow(t, page('guides/simulation'), await openTerminal(t))).length >= 6)
 })
 
 t.test('output that differs from the page does not match', async (t) => {

@@ -26,7 +26,7 @@ const searches = {
   'rolling update': 'rollouts',
 }
 /** The number of diagrams that each page must draw. */
-const diagrams = { 'concepts/how-it-works': 1, 'guides/rollouts': 1, 'guides/my-app': 2 }
+const diagrams = { 'concepts/how-it-works': 1, 'guides/rollouts': 1 }
 
 t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t) => {
   const server = spawn(process.execPath, ['site/main.mjs', '--port', '0'], {

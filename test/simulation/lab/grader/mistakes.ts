@@ -1,6 +1,7 @@
 /**
  * Bugs that students make, for testing that the Raft grader (`skein lab check`) catches them. Each is a list of `[before, after]`
- * text replacements in the source of a correct Raft. docs/reference/grader-rules.md maps the paper's rules to them by name.
+ * text replacements in the source of a correct Raft. contributing/internals/grader-rules.md maps the paper's rules
+ * to them by name.
  */
 import type { GradedProperty, GraderStage } from '../../../../lib/lab/grader/report.js'
 import { atStartOf, type Edit } from './rafts.js'

@@ -10,7 +10,7 @@ import { gradedProperties, seedsDefault, stages } from '../../../../lib/lab/grad
 import { scenarioOf } from '../../../../lib/lab/grader/scenarios/by-seed.js'
 import { shrinkSchedule } from '../../../../lib/lab/grader/shrink.js'
 import { starterSource } from '../../../../lib/lab/grader/starter.js'
-import { page } from '../../../support/documents.js'
+import { page, read } from '../../../support/documents.js'
 import { adviceFor, adviceIn } from './advice.js'
 import { mistakes, unverifiedCommits } from './mistakes.js'
 import { type Edit, edited, gradeHere, liberties, plain, preVoting, safeCommits, styles, ticking } from './rafts.js'
@@ -156,8 +156,8 @@ t.test('the manual names every property', async (t) => {
   )
 })
 
-t.test("each rule in the manual's table names mistakes that are tested", async (t) => {
-  const rows = [...page('reference/grader-rules').matchAll(/^\| (?!Rule|---).* \| (.*) \|$/gm)]
+t.test('each rule in the table of rules names mistakes that are tested', async (t) => {
+  const rows = [...read('contributing/internals/grader-rules.md').matchAll(/^\| (?!Rule|---).* \| (.*) \|$/gm)]
   t.ok(rows.length > 40)
   t.strictSame(
     rows.flatMap((row) => row[1]!.split('; ')).filter((name) => !(name in mistakes)),
