@@ -56,7 +56,7 @@ async function runNode(t: Test, files: Record<string, string>, args: string[], p
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(root, join(cwd, 'node_modules', 'skein'))
   for (const [name, code] of Object.entries(files)) writeFileSync(join(cwd, name), code)
-  const env = { NODE_ENV: 'development', NO_COLOR: '1', TMPDIR: cwd }
+  const env = { NODE_ENV: 'development', NO_COLOR: '1', TMPDIR: cwd, SKEIN_TEST_MONITOR_MS: '500' }
   const child = spawn(process.execPath, args, { cwd, env, timeout: 50_000, killSignal: 'SIGKILL' })
   let stdout = ''
   child.stdout.on('data', (chunk) => {
