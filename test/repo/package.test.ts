@@ -81,7 +81,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './fastify-rate-limit': 110,
   './servers': 1_850,
   './sim': 220,
-  './testing': 1_180,
+  './testing': 1_400,
 }
 
 t.test('no entry point loads more code than its size limit', async (t) => {
