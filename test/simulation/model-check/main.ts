@@ -3,12 +3,12 @@
  * orchestrator's real planners violate a property. A "scope" is a small cluster with one service. Exits with 1 if a property is
  * violated, and with 2 for wrong flags.
  */
+
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { parseArgs } from 'node:util'
-import { messageOf } from '../../../lib/base/errors.js'
 import type { planServices } from '../../../lib/control/orchestrator/index.js'
+import { readFlags, runMain } from './command-line.js'
 import { comparingStepper } from './compare.js'
 import { disturbances } from './disturbances.js'
 import { listOf, replay, UsageError } from './replay.js'
@@ -25,16 +25,12 @@ const help = `npm run model-check -- [flags]
   --replay HISTORY  prints each step of one history, such as 'lose n1,1,scale 1'; needs one scope
   --compare DIR     counts the plans in which the built checkout in DIR decides differently`
 
-try {
-  process.exitCode = await main()
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error
-  console.error(`${error.message}; see --help`)
-  process.exitCode = 2
-}
+await runMain(main)
 
 async function main(): Promise<number> {
-  const flags = readFlags()
+  const text = { type: 'string' } as const
+  const flag = { type: 'boolean' } as const
+  const flags = readFlags({ scope: text, depth: text, only: text, replay: text, compare: text, exact: flag, help: flag })
   if (flags.help) {
     console.log(help)
     return 0
@@ -63,16 +59,6 @@ async function main(): Promise<number> {
     if (counterexamples.length > 0) code = 1
   }
   return code
-}
-
-function readFlags() {
-  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
-  try {
-    return parseArgs({ options: { scope: text, depth: text, only: text, replay: text, compare: text, exact: flag, help: flag } })
-      .values
-  } catch (error) {
-    throw new UsageError(messageOf(error))
-  }
 }
 
 async function plannerIn(dir: string): Promise<typeof planServices> {

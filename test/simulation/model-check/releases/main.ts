@@ -2,9 +2,8 @@
  * `npm run release-check` plays random histories of a stack's deploys and rollbacks, and compares what a user sees with the
  * predictions of `oracle`. Exits with 1 if a property is violated, and with 2 for wrong flags.
  */
+import { readFlags, runMain } from '../command-line.js'
 import '../../pairs/instant-keys.js'
-import { parseArgs } from 'node:util'
-import { messageOf } from '../../../../lib/base/errors.js'
 import { listOf, UsageError } from '../replay.js'
 import { type Played, playRandom, replay } from './play.js'
 import { traits } from './shop.js'
@@ -18,16 +17,17 @@ const help = `npm run release-check -- [flags]
   --replay HISTORY  prints the story of one history, such as 'pre-deploy,deploy,deploy crash,rollback'; may be repeated
 A history consists of: ${words.join(', ')}`
 
-try {
-  process.exitCode = await main()
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error
-  console.error(`${error.message}; see --help`)
-  process.exitCode = 2
-}
+await runMain(main)
 
 async function main(): Promise<number> {
-  const flags = readFlags()
+  const text = { type: 'string' } as const
+  const flags = readFlags({
+    histories: text,
+    seed: text,
+    steps: text,
+    replay: { ...text, multiple: true },
+    help: { type: 'boolean' },
+  })
   if (flags.help) {
     console.log(help)
     return 0
@@ -59,15 +59,4 @@ function describe({ violation, history }: Played): string {
 function numberOf(flag: string, text: string): number {
   if (!/^\d+$/.test(text)) throw new UsageError(`--${flag}: expected a whole number, got '${text}'`)
   return Number(text)
-}
-
-function readFlags() {
-  const text = { type: 'string' } as const
-  try {
-    return parseArgs({
-      options: { histories: text, seed: text, steps: text, replay: { ...text, multiple: true }, help: { type: 'boolean' } },
-    }).values
-  } catch (error) {
-    throw new UsageError(messageOf(error))
-  }
 }
