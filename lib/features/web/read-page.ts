@@ -7,7 +7,7 @@ import { SkeinError } from '../../base/errors.js'
 
 /** Reads a page that scripts/pages.mjs built. `policy` is the value for its Content-Security-Policy header. */
 export async function readPage(name: 'raft-lab' | 'dashboard'): Promise<{ readonly html: string; readonly policy: string }> {
-  const html = (await readCompressed(pathOf(name))).toString()
+  const html = (await readCompressed(pagePath(name))).toString()
   const [, policy] = /http-equiv="Content-Security-Policy" content="([^"]+)"/.exec(html)!
   // Browsers accept frame-ancestors only in a header.
   return { html, policy: `${policy}; frame-ancestors 'none'` }
@@ -15,7 +15,7 @@ export async function readPage(name: 'raft-lab' | 'dashboard'): Promise<{ readon
 
 /** Reads a script that a page loads only when it needs it. */
 export function readScript(page: 'dashboard', name: string): Promise<Buffer> {
-  return readCompressed(join(dirname(pathOf(page)), page, `${name}.js.gz`))
+  return readCompressed(join(dirname(pagePath(page)), page, `${name}.js.gz`))
 }
 
 async function readCompressed(path: string): Promise<Buffer> {
@@ -23,7 +23,7 @@ async function readCompressed(path: string): Promise<Buffer> {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION in an app's bundle, which has skein's code but not its pages */
-function pathOf(name: string): string {
+export function pagePath(name: string): string {
   try {
     return nodeModule.createRequire(import.meta.url).resolve(`#pages/${name}`)
   } catch (cause) {

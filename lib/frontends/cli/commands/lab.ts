@@ -1,6 +1,6 @@
 /** `skein lab`: serves the Raft lab, a browser simulation for learning Raft, or saves it as one HTML file. It needs no cluster. */
 
-import { writeFile } from 'node:fs/promises'
+import { stat, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Command, Option } from 'commander'
@@ -58,8 +58,19 @@ async function serve(deps: CliDeps, listen: string | undefined, course: string |
 
 async function save(deps: CliDeps, path: string, course: string | undefined): Promise<void> {
   const { html } = await pageOf(deps, course)
+  const { pagePath } = await import('../../../features/web/read-page.js')
+  const inputs = [pagePath('raft-lab'), ...(course === undefined ? [] : [resolve(deps.cwd, course)])]
+  for (const input of inputs)
+    if (await isSameFile(path, input)) reject('out', path, new Error(`it would overwrite the input ${input}; name another file`))
   await writeFile(path, html).catch((error: Error) => reject('out', path, error))
   deps.stdout.write(`${pathToFileURL(path)}\n`)
+}
+
+/** Compares inodes, because links give one file many paths. A terminal may be both input and output. */
+async function isSameFile(...paths: [string, string]): Promise<boolean> {
+  // A path that cannot be examined is new, or fails when it is written.
+  const [a, b] = await Promise.all(paths.map((path) => stat(path, { bigint: true }).catch(() => undefined)))
+  return a?.isFile() === true && a.dev === b?.dev && a.ino === b.ino
 }
 
 function reject(option: string, got: string, cause: Error): never {
