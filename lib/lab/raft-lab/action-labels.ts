@@ -24,6 +24,7 @@ export const actionLabels: Readonly<Record<ScriptVerb, string>> = {
   block: 'Cut one way',
   mend: 'Restore a line',
   split: 'Isolate',
+  join: 'Restore a partition',
   heal: 'Heal lines',
   drop: 'Drop',
   delay: 'Delay',

@@ -85,6 +85,11 @@ const handlers: Record<ScriptVerb, Handler> = {
     for (const a of group) for (const b of others) cluster.network.cut(a, b)
     cluster.annotate(`A partition separates ${namesOf(group)} from the others.`)
   },
+  join(cluster, ...group) {
+    const others = [...cluster.servers.keys()].filter((id) => !group.includes(id))
+    for (const a of group) for (const b of others) cluster.network.mend(a, b)
+    cluster.annotate(`The lines between ${namesOf(group)} and the others work again.`)
+  },
   heal(cluster) {
     cluster.network.heal()
     cluster.annotate('All lines work again.')

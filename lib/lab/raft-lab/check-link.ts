@@ -6,8 +6,9 @@
 import { actionLabels } from './action-labels.js'
 import type { Challenge, ChallengeGoal } from './challenges.js'
 import type { LabCluster } from './cluster.js'
-import { builtInCourse, type Course } from './course.js'
-import { formatLabSeconds, formatScript, fragmentOf, type LabLink, parseLink, settingFields, stepMs } from './link.js'
+import { builtInCourse, type Course, resolveLink } from './course.js'
+import { findLinks } from './find-links.js'
+import { formatLabSeconds, formatScript, type LabLink, parseLink, settingFields, stepMs } from './link.js'
 import { brokenText } from './safety.js'
 import { Timeline } from './timeline.js'
 
@@ -23,19 +24,43 @@ export interface ChallengeResult {
   readonly solvedAtMs?: number
 }
 
+/** Each link is replayed. */
+const linksMax = 100
+
 /**
- * Checks a whole address, or its part from `#`, also within other text. Never throws for a bad link.
- * @param challengeId The challenge that was assigned. By default it is the one that the link names.
+ * Checks the links in a text, which may quote other links beside the student's own. The text is solved if any link is. Otherwise
+ * the result is about the link that looks most like an attempt. Never throws for a bad link.
+ * @param challengeId The challenge that was assigned. By default it is the one that each link names.
  */
-export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): ChallengeResult {
+export function checkLink(text: string, course: Course = builtInCourse, challengeId?: string): ChallengeResult {
+  const fragments = findLinks(text)
+  if (fragments.length === 0)
+    return { outcome: 'invalid', reason: 'No link found. Solve a challenge in the lab, press Copy link, and hand in that link.' }
+  if (fragments.length > linksMax)
+    return { outcome: 'invalid', reason: `The text has ${fragments.length} links, and at most ${linksMax} are checked.` }
+  const checked = fragments.map((fragment) => checkFragment(fragment, course, challengeId))
+  const best = likeness.find((kind) => checked.some(([each]) => each === kind))
+  return checked.findLast(([kind]) => kind === best)![1]
+}
+
+/** What a link may be, beginning with what is most likely the student's answer. */
+const likeness = ['solution', 'attempt', 'damaged', 'assignment', 'unrelated'] as const
+
+function checkFragment(fragment: string, course: Course, challengeId?: string): [(typeof likeness)[number], ChallengeResult] {
   let link: LabLink
   try {
-    link = parseLink(fragmentOf(linkIn(address)))
+    link = resolveLink(fragment, course)
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
-    return { outcome: 'invalid', reason: `This link cannot be played. ${error.message}.` }
+    return ['damaged', { outcome: 'invalid', reason: `This link cannot be played. ${error.message}.` }]
   }
-  const wanted = challengeId ?? link.challenge
+  const result = checkRun(link, course, challengeId ?? link.challenge)
+  if (result.outcome === 'solved') return ['solution', result]
+  if (link.challenge !== (challengeId ?? link.challenge) || link.challenge === '') return ['unrelated', result]
+  return [result.actions === 0 ? 'assignment' : 'attempt', result]
+}
+
+function checkRun(link: LabLink, course: Course, wanted: string): ChallengeResult {
   const challenge = course.challenges.find(({ id }) => id === wanted)
   if (challenge !== undefined) return evaluateChallenge(link, challenge)
   const known = `The challenges are ${course.challenges.map(({ id }) => id).join(', ')}.`
@@ -44,11 +69,6 @@ export function checkLink(address: string, course: Course = builtInCourse, chall
       ? `The link names no challenge. Choose one in the lab, solve it, and copy the link. ${known}`
       : `There is no challenge "${wanted.slice(0, 40)}". A teacher's challenge needs the teacher's file (--course). ${known}`
   return { outcome: 'invalid', reason }
-}
-
-/** A student may hand in the link together with an explanation, as plain text or Markdown. */
-function linkIn(text: string): string {
-  return /#\w+=[^\s<>()[\]"'`]*/.exec(text)?.[0].replace(/[.,]$/, '') ?? text
 }
 
 /** Replays until the goal is met or the challenge's time is over, whatever moment the link shows. */

@@ -7,15 +7,16 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import { textOfFile } from '../../base/text/decode-text.js'
 import { type Challenge, type ChallengeGoal, challengeDefaults } from './challenges.js'
 import { evaluateChallenge } from './check-link.js'
-import { builtInCourse, type Course } from './course.js'
+import { builtInCourse, type Course, isShortLink, resolveLink } from './course.js'
 import type { Lesson, LessonRun } from './lessons.js'
 import {
   actionsMax,
+  fieldsOf,
   formatLink,
   fragmentOf,
   idForm,
   type LabLink,
-  parseLink,
+  linkFields,
   runMaxMs,
   scriptVerbs,
   serversMax,
@@ -56,13 +57,13 @@ export function parseCourse(text: string, file: string): Course {
   }
   if (Buffer.byteLength(text) > fileBytesMax) reject(1, `the file is larger than ${fileBytesMax / 1024} KiB; split the course`)
   const root = parseYaml(text, reject).fields(['lessons', 'challenges'])
-  const [lessons, challenges] = [[...builtInCourse.lessons], [...builtInCourse.challenges]]
-  for (const item of root.optional('lessons')?.items(itemsMax) ?? []) lessons.push(readLesson(item, lessons))
-  for (const item of root.optional('challenges')?.items(itemsMax) ?? []) challenges.push(readChallenge(item, challenges))
-  return { lessons, challenges }
+  const course = { lessons: [...builtInCourse.lessons], challenges: [...builtInCourse.challenges] }
+  for (const item of root.optional('lessons')?.items(itemsMax) ?? []) course.lessons.push(readLesson(item, course))
+  for (const item of root.optional('challenges')?.items(itemsMax) ?? []) course.challenges.push(readChallenge(item, course))
+  return course
 }
 
-function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
+function readLesson(value: YamlValue, earlier: Course): Lesson {
   const { required, optional } = value.fields([
     'id',
     'title',
@@ -75,8 +76,8 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
     'rule',
     'moments',
   ])
-  const id = readId(required('id'), earlier)
-  const link = { ...readLink(required('link')), lesson: id }
+  const id = readId(required('id'), earlier.lessons)
+  const link = { ...readLink(required('link'), earlier), lesson: id }
   const lastMs = Math.max(link.atMs, link.script.at(-1)?.atMs ?? 0)
   const endMs = readTime(optional('end'), link.atMs + stepMs, runMaxMs) ?? Math.min(runMaxMs, lastMs + 1000)
   const rule = optional('rule')?.oneOf(ruleNames)
@@ -115,7 +116,7 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
   }
 }
 
-function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challenge {
+function readChallenge(value: YamlValue, earlier: Course): Challenge {
   const { required, optional } = value.fields([
     'id',
     'title',
@@ -128,12 +129,12 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
     'goal',
     'solution',
   ])
-  const start = readLink(required('link'))
+  const start = readLink(required('link'), earlier)
   // The student acts after the opening, whatever moment the teacher's link happened to show.
   const atMs = Math.max(start.atMs, start.script.at(-1)?.atMs ?? 0)
   const allowed = optional('allow')?.items(scriptVerbs.length)
   const challenge: Challenge = {
-    id: readId(required('id'), earlier),
+    id: readId(required('id'), earlier.challenges),
     title: required('title').text(charactersMax.title),
     task: required('task').text(charactersMax.text),
     hint: optional('hint')?.text(charactersMax.text) ?? '',
@@ -146,7 +147,7 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
   if (evaluateChallenge({ ...start, atMs }, challenge).outcome === 'solved')
     required('goal').reject('the run meets this goal without any action of the student')
   const solution = optional('solution')
-  const result = solution && evaluateChallenge(readLink(solution), challenge)
+  const result = solution && evaluateChallenge(readLink(solution, earlier), challenge)
   if (result?.outcome === 'unsolved') solution!.reject(`this link does not solve the challenge. ${result.reason}`)
   return challenge
 }
@@ -169,11 +170,19 @@ function readId(value: YamlValue, earlier: readonly { readonly id: string }[]): 
   return id
 }
 
-function readLink(value: YamlValue): LabLink {
-  const text = value.text(fileBytesMax, 'put a link in quotes, because # begins a comment')
-  if (!/^#|[#&](seed|servers|script)=/.test(text)) value.reject('expected a link of the lab, such as "#seed=1&servers=3"')
+/** A short link may name a lesson or challenge that is built in, or `earlier` in the file. */
+function readLink(value: YamlValue, earlier: Course): LabLink {
+  const fragment = fragmentOf(value.text(fileBytesMax, 'put a link in quotes, because # begins a comment'))
+  const names = [...fieldsOf(fragment).keys()]
+  if (!names.some((name) => linkFields.includes(name))) value.reject('expected a link of the lab, such as "#seed=1&servers=3"')
+  const unknown = names.find((name) => !linkFields.includes(name))
+  if (unknown !== undefined) value.reject(`unknown field "${unknown.slice(0, 40)}"; expected some of ${linkFields.join(', ')}`)
   try {
-    return { ...parseLink(fragmentOf(text)), lesson: '', challenge: '', isPresenting: false }
+    const link = resolveLink(fragment, earlier)
+    for (const kind of isShortLink(fragment) ? (['lesson', 'challenge'] as const) : [])
+      if (link[kind] !== '' && !earlier[`${kind}s`].some(({ id }) => id === link[kind]))
+        value.reject(`there is no ${kind} "${link[kind]}" before this one; open the run in the lab, and press Copy link`)
+    return { ...link, lesson: '', challenge: '', isPresenting: false }
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
     return value.reject(error.message)

@@ -1,6 +1,6 @@
 import { type Challenge, challenges } from './challenges.js'
 import { type Lesson, lessons } from './lessons.js'
-import { type LabLink, parseLink } from './link.js'
+import { fieldsOf, type LabLink, parseLink } from './link.js'
 
 /**
  * The lessons and challenges of the Raft lab, an interactive teaching page. It is plain data, because it is embedded in the page
@@ -13,6 +13,12 @@ export interface Course {
 
 export const builtInCourse: Course = { lessons, challenges }
 
+/** Whether the link leaves its run to the lesson or challenge that it names. */
+export function isShortLink(fragment: string): boolean {
+  const fields = fieldsOf(fragment)
+  return !['seed', 'servers', 'script'].some((name) => fields.has(name))
+}
+
 /**
  * Parses a link of the page. A short link such as `#lesson=4&off=up-to-date` describes no run, and stands for the start of its
  * lesson or challenge.
@@ -20,8 +26,8 @@ export const builtInCourse: Course = { lessons, challenges }
  */
 export function resolveLink(fragment: string, course: Course): LabLink {
   const link = parseLink(fragment)
-  const fields = new URLSearchParams(fragment.replace(/^#/, ''))
-  if (['seed', 'servers', 'script'].some((name) => fields.has(name))) return link
+  if (!isShortLink(fragment)) return link
+  const fields = fieldsOf(fragment)
   const lesson = course.lessons.find(({ id }) => id === link.lesson)
   const contrast = lesson?.contrast && parseLink(lesson.contrast.link)
   const named = lesson ?? course.challenges.find(({ id }) => id === link.challenge)
@@ -30,6 +36,8 @@ export function resolveLink(fragment: string, course: Course): LabLink {
   return {
     ...start,
     off: fields.has('off') ? link.off : start.off,
+    preVote: fields.has('prevote') ? link.preVote : start.preVote,
+    checkQuorum: fields.has('checkquorum') ? link.checkQuorum : start.checkQuorum,
     atMs: fields.has('at') ? link.atMs : start.atMs,
     challenge: link.challenge,
     isPresenting: link.isPresenting,

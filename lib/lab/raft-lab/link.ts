@@ -16,6 +16,8 @@ const linkCharactersMax = 65_536
 /** The form of a lesson's or a challenge's id. */
 export const idForm = /^[a-z0-9][a-z0-9-]{0,39}$/
 
+export const linkFields = ['seed', 'servers', 'script', 'prevote', 'checkquorum', 'off', 'at', 'lesson', 'challenge', 'present']
+
 /** How many numbers follow each verb. They name servers, except that `drop`, `delay` and `double` take a message's number. */
 const argumentCounts = {
   crash: 1,
@@ -37,6 +39,7 @@ const argumentCounts = {
   block: 2,
   mend: 2,
   split: 'some',
+  join: 'some',
   heal: 0,
   drop: 1,
   delay: 1,
@@ -80,11 +83,15 @@ export function fragmentOf(address: string): string {
   return address.slice(Math.max(0, address.indexOf('#'))).trim()
 }
 
+export function fieldsOf(fragment: string): URLSearchParams {
+  return new URLSearchParams(fragment.replace(/^#/, ''))
+}
+
 /** @throws {RangeError} naming the part of the link that is wrong */
 export function parseLink(fragment: string): LabLink {
   if (fragment.length > linkCharactersMax)
     throw new RangeError(`link: expected at most ${linkCharactersMax} characters, got ${fragment.length}`)
-  const fields = new URLSearchParams(fragment.replace(/^#/, ''))
+  const fields = fieldsOf(fragment)
   const parts = (fields.get('script') ?? '').split(',').filter((word) => word !== '')
   if (parts.length > actionsMax) throw new RangeError(`script: expected at most ${actionsMax} actions, got ${parts.length}`)
   return {

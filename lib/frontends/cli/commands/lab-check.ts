@@ -75,7 +75,7 @@ async function writeStarter({ deps, output }: CliSession, file: string): Promise
  */
 function check(session: CliSession, subject: string): Promise<ExitCode> {
   const flags: CheckFlags = session.options
-  const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#)|#\w+=/.test(subject)
+  const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#|\s*$)|#\w+=/.test(subject)
   const fileOnlyFlag = isLink
     ? (['stage', 'seed', 'seeds', 'trace'] as const).find((flag) => flags[flag] !== undefined)
     : undefined

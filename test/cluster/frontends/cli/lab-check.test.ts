@@ -129,7 +129,9 @@ t.test('a link is solved, unsolved or invalid, and wrong usage is refused', asyn
     code: 1,
     out: '{"passed":false,"outcome":"unsolved"',
   })
-  t.match(await lab(dir, 'check', 'raft.mjs', '--challenge', 'two-leaders'), { code: 1, out: '✖ unsolved' })
+  t.match(await lab(dir, 'check', 'raft.mjs', '--challenge', 'two-leaders'), { code: 2, out: '✖ invalid: No link found' })
+  for (const flags of [[], ['--challenge', 'two-leaders']])
+    t.match(await lab(dir, 'check', ...flags, '--', ''), { code: 2, out: '✖ invalid: No link found' })
   t.match(await lab(dir, 'check', '#script=0:explode'), { code: 2, out: '✖ invalid' })
   t.match(await lab(dir, 'check', link('400:split:1'), '--course', 'none.yaml'), { code: 2, err: 'none.yaml' })
   t.match(await lab(dir, 'check', link('400:split:1'), '--seed', '1'), { code: 2, err: 'applies to a file' })

@@ -66,20 +66,54 @@ t.test('an edited link does not pass', async (t) => {
   t.equal(checkLink(linkOf('two-leaders'), undefined, 'lose-a-commit').outcome, 'unsolved', 'the assigned challenge counts')
 })
 
-t.test('a link is found inside surrounding text', async (t) => {
-  const link = linkOf('lose-a-commit')
-  for (const text of [`${link}\nS3 wins. It lacks x=1.`, `# Answer #1\nSee [my run](${link}).`, `It is ${link}. S3 wins.`])
-    t.equal(checkLink(text).outcome, 'solved', text)
+t.test('a solution passes whatever surrounds its link', async (t) => {
+  const link = linkOf('two-leaders')
+  const assignment = 'http://127.0.0.1:7238/#challenge=two-leaders'
+  const endsInScript = link.replace('#', '#challenge=two-leaders&').replace(/&at=.*/, '')
+  for (const text of [
+    `${link}\nS2 wins. S1 does not notice.`,
+    `# Answer #1\nSee [my run](${link}).`,
+    `> Solve ${assignment}\n\nMine: ${link}`,
+    `Mine: ${link}, for ${assignment}, like #lesson=3`,
+    `First try: ${linkOf('two-leaders', '400:split:1')} Second: ${link} Broken: #script=0:oops`,
+    `<a href="${link.replaceAll('&', '&amp;')}">run</a>`,
+    link.replaceAll('&', '\\&'),
+    link.replaceAll(',', '%2C'),
+    link.slice(link.indexOf('#') + 1),
+    ...[';', '!', '**', '_', '?', ':', '.', '...', ', so', '|', '”', '。', '—see', '\r\n'].flatMap((end) => [
+      link + end,
+      endsInScript + end,
+    ]),
+  ])
+    for (const assigned of [undefined, 'two-leaders']) t.equal(checkLink(text, undefined, assigned).outcome, 'solved', text)
+})
+
+t.test("among several links that fail, the reason is about the student's own", async (t) => {
+  for (const [own, expected] of [
+    [linkOf('two-leaders', '400:split:1'), { outcome: 'unsolved', reason: 'not met', actions: 1 }],
+    [linkOf('two-leaders', '400:spl'), { outcome: 'invalid', reason: 'cannot be played' }],
+    ['', { outcome: 'unsolved', reason: 'not met', actions: 0 }],
+  ] as const)
+    for (const assigned of [undefined, 'two-leaders'])
+      t.match(checkLink(`#challenge=two-leaders ${own} #lesson=3`, undefined, assigned), expected, own)
+  t.equal(checkLink(`#challenge=split-brain ${linkOf('two-leaders')}`, undefined, 'split-brain').outcome, 'unsolved')
+})
+
+t.test('restoring a partition at once is one action', async (t) => {
+  const link = linkOf('overwrite-a-write', '400:split:1:2,400:propose:1,500:timeout:3,900:join:1:2')
+  t.match(checkLink(link), { outcome: 'solved', actions: 4 })
 })
 
 t.test('a text without a valid challenge link is refused with the reason', async (t) => {
   for (const [link, reason] of [
-    ['', 'names no challenge'],
+    ['', 'No link found'],
+    ['I could not solve #3=hard.', 'No link found'],
+    [Array.from({ length: 101 }, (_, seed) => `#seed=${seed}`).join(' '), 'at most 100'],
     ['http://127.0.0.1:7238/#seed=1', 'names no challenge'],
     ['#challenge=constructor', 'no challenge "constructor"'],
     ['#challenge=two-leaders&script=0:eval:1', 'expected TIME:VERB'],
     [`#challenge=two-leaders&script=${'0:heal,'.repeat(501)}`, 'at most 500 actions'],
-    [`#${'&'.repeat(10_000_000)}`, 'at most 65536 characters'],
+    [`#seed=${'1'.repeat(10_000_000)}`, 'at most 65536 characters'],
   ] as const)
     t.match(checkLink(link), { outcome: 'invalid', reason }, reason)
 })

@@ -41,6 +41,19 @@ t.test("the manual's example gives a lesson with two runs, and a challenge that 
   t.notMatch(JSON.stringify(course), /script=([^&]*)/.exec(solution)![1]!, 'the solution does not reach the page')
 })
 
+t.test('a short link stands for the run of the lesson or challenge that it names', async (t) => {
+  const { lessons, challenges } = builtInCourse
+  for (const [short, expected] of [
+    ['#lesson=4&off=up-to-date', lessons[4]!.contrast!.link],
+    ['http://127.0.0.1:7238/#lesson=1&off=majority&present=1', lessons[1]!.contrast!.link],
+    ['#lesson=7&prevote=0', lessons[7]!.contrast!.link],
+    ['#challenge=figure-8', challenges.at(-1)!.link],
+  ] as const) {
+    const { link } = parseCourse(lesson.replace('#servers=3', short), 'f').lessons.at(-1)!
+    t.same(parseLink(link), { ...parseLink(expected), lesson: 'own' }, short)
+  }
+})
+
 t.test('a YAML value such as `no` stays a string', async (t) => {
   t.has(parseCourse(lesson, 'f').lessons.at(-1), { title: 'no', question: '', endMs: 1000 })
 })
@@ -66,6 +79,9 @@ t.test('a mistake is refused with its line', async (t) => {
     [lesson.replace('"#servers=3"', '#servers=3'), 'f:5: link: expected a text; put a link in quotes'],
     [lesson.replace('servers=3', 'servers=99'), 'f:5: link: servers: expected an integer from 3 to 9'],
     [lesson.replace('"#servers=3"', 'http://example.com/'), 'f:5: link: expected a link of the lab'],
+    [lesson.replace('servers=3', 'lesson=99'), 'f:5: link: there is no lesson "99"'],
+    [lesson.replace('servers=3', 'challenge=none'), 'f:5: link: there is no challenge "none"'],
+    [lesson.replace('servers=3', 'servers=3&scirpt=0:hold'), 'f:5: link: unknown field "scirpt"'],
     [lesson.replace('    story: Text.\n', ''), 'f:2: lessons, item 1: the key `story` is missing'],
     [lesson.replace('Text.', 'Note: this'), /^f:4: YAML: .*in quotes/],
     [lesson.replace('Text.', 'x'.repeat(401)), 'f:4: story: expected at most 400 characters, got 401'],
