@@ -1,5 +1,5 @@
 /**
- * The captions that the Raft lab's presenting mode shows during the built-in lessons, by lesson id and simulated time. A violated
+ * The captions that the Raft lab shows during the built-in lessons, by lesson id and simulated time. A violated
  * safety property gets its caption automatically.
  */
 
@@ -28,10 +28,7 @@ export const captions: Record<string, Captions> = {
       [1190, 'A majority has confirmed the leader, and the client gets x=1.'],
       [1400, 'The leader crashes. The heartbeats stop, so the election timers run down.'],
       [2090, 'S3 timed out first, and leads term 2 with the vote of S1. Its log has x=1: a committed write survives the crash.'],
-      [
-        2300,
-        'The lamps below watch what Raft promises. They stayed green. The next lessons switch rules off, and turn lamps red.',
-      ],
+      [2300, 'The lamps watch what Raft promises. They stayed green. The next lessons switch rules off, and turn lamps red.'],
     ],
   },
   1: {

@@ -16,6 +16,10 @@ export interface KeyMoment {
 
 /** More annotations of one instant would not fit the caption. */
 const annotationsMax = 3
+/** About 240 words a minute. */
+const readingMsPerCharacter = 45
+/** Simulated time per real time. */
+export const defaultSpeed = 0.1
 
 /**
  * Returns the lesson's run that the link plays. Undefined once the user has changed the run, because the captions would then be
@@ -40,6 +44,18 @@ export function latestMoment(
   return { atMs: violation.atMs, caption: reasonOf(violation), violation }
 }
 
+/**
+ * How long playing waits at `atMs`, in real time, so that a caption which begins there can be read before the next one replaces
+ * it. Whoever plays faster than the default speed gets less time.
+ */
+export function readingPauseMs({ moments }: LessonRun, atMs: number, speed: number): number {
+  const at = moments.findIndex(([each]) => each === atMs)
+  const [caption, next] = [moments[at], moments[at + 1]]
+  if (caption === undefined || next === undefined) return 0
+  const readingMs = caption[1].length * readingMsPerCharacter * Math.min(1, defaultSpeed / speed)
+  return Math.max(0, readingMs - (next[0] - atMs) / speed)
+}
+
 export function reasonOf({ how, cause }: Violation): string {
   return cause === undefined ? how : `${how} Cause: ${cause}`
 }
@@ -57,7 +73,8 @@ export function departureSince(annotations: readonly Annotation[], sinceMs: numb
     : thesisDeviations[annotation.departure!]
 }
 
-function narratedMoment({ moments }: LessonRun, nowMs: number): KeyMoment | undefined {
+/** The latest of the lesson's own captions. */
+export function narratedMoment({ moments }: LessonRun, nowMs: number): KeyMoment | undefined {
   const moment = moments.findLast(([atMs]) => atMs <= nowMs)
   return moment && { atMs: moment[0], caption: moment[1] }
 }

@@ -5,6 +5,7 @@
 import { actionLabels } from '../action-labels.js'
 import { goalText } from '../check-link.js'
 import { scriptVerbs } from '../link.js'
+import { narratedMoment } from '../moments.js'
 import { ContrastButton } from './controls.js'
 import type { PlayerProps } from './player.js'
 import { Button } from './widgets.js'
@@ -28,6 +29,20 @@ export function LessonCard({ player }: PlayerProps) {
         {quiz.length > 0 && telling === lesson && <Button onUse={() => player.showAskedMoment()}>Show that moment</Button>}
         <ContrastButton player={player} />
       </div>
+    </section>
+  )
+}
+
+/** The latest caption of the lesson's run. The headline above the ring reports a broken property. */
+export function CaptionCard({ player }: PlayerProps) {
+  const { lesson, telling } = player
+  if (!(telling ?? lesson)?.moments.length) return null
+  const hint = telling
+    ? 'Press Play, and captions appear here. Present waits at each one.'
+    : "This run differs from the lesson's, so it has no captions."
+  return (
+    <section class="panel narration" aria-label="Caption" aria-live="polite">
+      {(telling && narratedMoment(telling, player.timeline.cluster.nowMs)?.caption) ?? <span class="muted">{hint}</span>}
     </section>
   )
 }

@@ -95,8 +95,8 @@ export function TimeControls({ player }: PlayerProps) {
       <Button kind="primary" onUse={() => player.toggle()}>
         {player.isPlaying ? 'Pause' : 'Play'}
       </Button>
-      <Button onUse={() => player.step('back')}>Step back</Button>
-      <Button onUse={() => player.step('forward')}>Step</Button>
+      <Button onUse={() => player.stepBack()}>Step back</Button>
+      <Button onUse={() => player.stepForward()}>Step</Button>
       <Button onUse={() => player.fork()}>Fork</Button>
       <input
         class="grow"
@@ -116,14 +116,7 @@ export function TimeControls({ player }: PlayerProps) {
         ))}
       </datalist>
       <span role="timer">{formatLabSeconds(atMs)}</span>
-      <Choice
-        label="Speed"
-        value={player.speed}
-        options={speedOptions}
-        onChoose={(speed) => {
-          player.speed = speed
-        }}
-      />
+      <Choice label="Speed" value={player.speed} options={speedOptions} onChoose={(speed) => player.setSpeed(speed)} />
       {player.notice !== '' && <p role="alert">{player.notice}</p>}
     </section>
   )
@@ -146,7 +139,7 @@ export function ClusterControls({ player }: PlayerProps) {
         <Button isOff={leader === undefined} onUse={() => player.perform('add')}>
           Add server
         </Button>
-        <Button onUse={() => player.perform('heal')}>Heal lines</Button>
+        <Button onUse={() => player.heal()}>Heal lines</Button>
         <Switch isOn={areTimersHeld} onUse={() => player.perform(areTimersHeld ? 'release' : 'hold')}>
           Hold timers
         </Switch>

@@ -8,8 +8,9 @@ import './ring.css'
 import './presenting.css'
 import { render } from 'preact'
 import { builtInCourse, type Course } from '../course.js'
-import { ChallengeCard, LessonCard } from './cards.js'
+import { CaptionCard, ChallengeCard, LessonCard } from './cards.js'
 import { ClusterControls, Header, RuleSwitches, ServerControls, TimeControls } from './controls.js'
+import { bindShortcuts, keepingFocus } from './keyboard.js'
 import { Legend } from './legend.js'
 import { Logs } from './logs.js'
 import { Messages, OpenedMessage } from './messages.js'
@@ -33,25 +34,26 @@ function Lab({ player }: PlayerProps) {
         <section class="panel stage" aria-label="Cluster">
           <ClusterControls player={player} />
           <div id="ring" />
-          <OpenedMessage player={player} />
           <Legend />
           <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
         </section>
         <div class="column">
+          <CaptionCard player={player} />
           {/* A lesson is read more than it is played, so its explanations come first. */}
           {player.lesson === undefined && <ServerControls player={player} />}
+          <Requests player={player} />
           <Logs player={player} />
           <Notes player={player} />
-          <Requests player={player} />
           {player.lesson !== undefined && <ServerControls player={player} />}
         </div>
         <Messages player={player} />
+        <OpenedMessage player={player} />
         <Departures />
       </main>
       <footer class="muted">
         Keys: <kbd>Space</kbd> play or pause, <kbd>←</kbd> <kbd>→</kbd> step, <kbd>1</kbd>–<kbd>9</kbd> select, <kbd>P</kbd>{' '}
         write, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal lines, <kbd>F</kbd> fork, <kbd>R</kbd> the lesson's rule,{' '}
-        <kbd>M</kbd> presenting mode. Sections (§) refer to the extended Raft paper,{' '}
+        <kbd>M</kbd> presenting mode, <kbd>Enter</kbd> use the focused control. Sections (§) refer to the extended Raft paper,{' '}
         <cite>In Search of an Understandable Consensus Algorithm</cite>, unless they name Diego Ongaro's thesis,{' '}
         <cite>Consensus: Bridging Theory and Practice</cite>.
       </footer>
@@ -65,45 +67,10 @@ const course = courseBlock === null ? builtInCourse : (JSON.parse(courseBlock.te
 // The ring of servers is rendered as a separate root, because it is the only part that changes in every frame.
 const player: Player = new Player(course, (part) => {
   const Page = player.timeline.link.isPresenting ? Presenting : Lab
-  if (part === 'all') render(<Page player={player} />, document.getElementById('lab')!)
+  if (part === 'all') keepingFocus(() => render(<Page player={player} />, document.getElementById('lab')!))
   render(<Ring player={player} />, document.getElementById('ring')!)
 })
 
-const shortcuts: Record<string, () => void> = {
-  ' ': () => player.toggle(),
-  arrowleft: () => player.step('back'),
-  arrowright: () => player.step('forward'),
-  p: () => player.propose(),
-  k: () => player.crashLeader(),
-  h: () => player.perform('heal'),
-  f: () => player.fork(),
-  r: () => player.contrast(),
-  m: () => player.present(),
-}
-
-/** A presenter's remote control sends Page Down and Page Up. */
-const presentingShortcuts: Record<string, () => void> = {
-  ...shortcuts,
-  ' ': () => player.next(),
-  arrowright: () => player.next(),
-  pagedown: () => player.next(),
-  arrowleft: () => player.back(),
-  pageup: () => player.back(),
-  escape: () => player.present(),
-}
-
-addEventListener('keydown', (event) => {
-  const { isPresenting } = player.timeline.link
-  const controlsUsingKey = event.key === ' ' ? 'select, input, button, summary' : 'select, [type=range], .scroll'
-  const keys = isPresenting ? presentingShortcuts : shortcuts
-  // After a lesson was chosen, the list has the focus. The remote control must go on with that lesson, not choose another.
-  const isForPresenter = isPresenting && event.key !== ' '
-  if (event.ctrlKey || event.metaKey || event.altKey || (!isForPresenter && (event.target as Element).matches(controlsUsingKey)))
-    return
-  const shortcut = /^[1-9]$/.test(event.key) ? () => player.selectServer(Number(event.key)) : keys[event.key.toLowerCase()]
-  if (shortcut === undefined) return
-  event.preventDefault()
-  shortcut()
-})
-addEventListener('hashchange', () => player.load())
+bindShortcuts(player)
+addEventListener('popstate', () => player.load())
 player.load()

@@ -78,6 +78,7 @@ export function OpenedMessage({ player }: PlayerProps) {
         <Button onUse={() => player.perform('drop', id)}>Drop</Button>
         <Button onUse={() => player.perform('delay', id)}>Delay</Button>
         <Button onUse={() => player.perform('double', id)}>Double</Button>
+        <Button onUse={() => player.closeMessage()}>Close</Button>
       </div>
     </section>
   )

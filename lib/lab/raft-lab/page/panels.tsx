@@ -2,6 +2,7 @@
  * The read-only panels of the Raft lab's page: an indicator lamp for each safety property, the explanations of events, the
  * client's requests, and where skein deviates from Ongaro's Raft thesis.
  */
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { formatLabSeconds } from '../link.js'
 import { type SafetyProperty, safetyProperties } from '../safety.js'
 import { skeinsWay, type ThesisDeviation, thesisDeviations } from '../thesis-deviations.js'
@@ -65,8 +66,17 @@ export function Requests({ player }: PlayerProps) {
   // The count of earlier waiting requests takes one of the places.
   const displayed = requests.slice(waitingBefore(capacity) > 0 ? 1 - capacity : -capacity)
   const earlier = waitingBefore(displayed.length)
+  const panel = useRef<HTMLElement>(null)
+  const drawn = useRef({ cluster, count: requests.length, atMs: link.atMs })
+  useLayoutEffect(() => {
+    // A request that appears while the run stands at the same moment is the user's own, who wants to see its answer.
+    const { current: was } = drawn
+    if (was.cluster === cluster && was.atMs === link.atMs && was.count < requests.length)
+      panel.current?.scrollIntoView({ block: 'nearest' })
+    drawn.current = { cluster, count: requests.length, atMs: link.atMs }
+  })
   return (
-    <section class="panel client" aria-label="Client">
+    <section class="panel client" aria-label="Client" ref={panel}>
       <h2>Client</h2>
       {displayed.length === 0 && <p class="muted">No request yet.</p>}
       <ul>

@@ -5,10 +5,12 @@
 import { actionLabels } from '../action-labels.js'
 import type { Challenge } from '../challenges.js'
 import { type Course, resolveLink } from '../course.js'
+import { forkOf, isRewound } from '../forks.js'
 import type { Lesson, LessonRun } from '../lessons.js'
 import { actionsMax, formatLink, type LabLink, type LabSettings, parseLink, runMaxMs, type ScriptVerb, stepMs } from '../link.js'
-import { type KeyMoment, latestMoment, lessonRunOf } from '../moments.js'
+import { defaultSpeed, type KeyMoment, latestMoment, lessonRunOf, readingPauseMs } from '../moments.js'
 import type { LabServer } from '../server.js'
+import type { LabMove } from '../strokes.js'
 import { Timeline } from '../timeline.js'
 import { attemptOf, type ChallengeAttempt } from './attempt.js'
 
@@ -16,17 +18,28 @@ export interface PlayerProps {
   readonly player: Player
 }
 
+/** What a link does not say. It is kept in the history's entry, so that reload and Back restore it. */
+interface View {
+  readonly speed: number
+  readonly serverId: number
+  readonly messageId: number | undefined
+  readonly horizonMs: number
+  readonly epilogue: number
+}
+
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 /** A hidden tab gets no frames. The cap keeps the run from jumping ahead when the tab returns. */
 const frameMaxMs = 100
 /** In a run where nothing more happens, one press of Next skips this far. */
 const skipMaxMs = 3000
+/** While playing, the URL follows this often. Browsers limit how often it may change. */
+const saveEveryMs = 1000
 
 /** The state of the page. It connects a timeline to the browser's animation frames, URL and history. */
 export class Player {
   timeline = new Timeline(parseLink(''))
   isPlaying = false
-  speed = 0.1
+  speed = defaultSpeed
   messageId: number | undefined
   notice = ''
   /** The end of the time slider. */
@@ -40,6 +53,13 @@ export class Player {
   /** Lab time since the last whole step. */
   #partialMs = 0
   #frame = 0
+  /** Real time that playing still waits at a caption. */
+  #readingMs = 0
+  #savedAtMs = 0
+  /** The latest time of this run that the user has seen. */
+  #reachedMs = 0
+  /** Whether the history's entry holds a run as it was opened, which an action must not overwrite. */
+  #isOriginal = true
   readonly #draw: (part: 'all' | 'ring') => void
 
   constructor(course: Course, draw: (part: 'all' | 'ring') => void) {
@@ -109,8 +129,6 @@ export class Player {
   /** Loads the run from the URL. A link opens paused, so that everybody sees the same moment. */
   load(): void {
     this.#stop()
-    this.notice = ''
-    this.messageId = undefined
     try {
       this.timeline = new Timeline(resolveLink(location.hash, this.course))
       const { lesson, challenge } = this.timeline.link
@@ -121,8 +139,17 @@ export class Player {
       this.notice = `This link cannot be played. ${error.message}.`
     }
     this.previousMomentMs = this.timeline.cluster.nowMs - stepMs
+    const view = (history.state ?? {}) as Partial<View>
+    this.speed = view.speed ?? this.speed
+    this.#serverId = view.serverId ?? this.#serverId
+    this.messageId = view.messageId
+    this.epilogue = Math.min(view.epilogue ?? 0, this.quiz.length)
     this.horizonMs =
-      (this.telling ?? this.lesson)?.endMs ?? Math.min(runMaxMs, (this.timeline.link.script.at(-1)?.atMs ?? 0) + 3000)
+      view.horizonMs ??
+      (this.telling ?? this.lesson)?.endMs ??
+      Math.min(runMaxMs, (this.timeline.link.script.at(-1)?.atMs ?? 0) + 3000)
+    this.#reachedMs = 0
+    this.#isOriginal = true
     if (location.hash === '' && !reducedMotion.matches) this.toggle()
     this.#show()
   }
@@ -147,7 +174,8 @@ export class Player {
 
   /** Starts the lesson again, with its rule switched. */
   contrast(): void {
-    if (this.otherTelling !== undefined) this.choose(this.otherTelling.link)
+    if (this.otherTelling === undefined) this.#showNotice('Choose a lesson that has a rule to switch.')
+    else this.choose(this.otherTelling.link)
   }
 
   /** Enters or leaves the presenting mode. */
@@ -173,6 +201,7 @@ export class Player {
 
   /** Returns to the previous key moment. */
   back(): void {
+    this.notice = ''
     if (this.epilogue > 0) this.#showEpilogue(this.epilogue - 1)
     else {
       this.#stop()
@@ -187,16 +216,28 @@ export class Player {
     if (this.isPlaying) this.#stop()
     else {
       this.isPlaying = true
+      this.notice = ''
       this.epilogue = 0
       this.#requestFrame(performance.now())
     }
     this.save()
   }
 
-  step(direction: 'forward' | 'back'): void {
+  stepForward(): void {
     this.#stop()
-    if (direction === 'forward') this.timeline.stepForward()
-    else this.timeline.stepBack()
+    this.timeline.stepForward()
+    this.save()
+  }
+
+  stepBack(): void {
+    this.#stop()
+    this.timeline.stepBack()
+    this.save()
+  }
+
+  setSpeed(speed: number): void {
+    this.speed = speed
+    this.#readingMs = 0
     this.save()
   }
 
@@ -214,28 +255,47 @@ export class Player {
 
   /** Discards the actions after the current moment. The original run stays in the browser's history. */
   fork(): void {
-    this.save()
-    this.timeline.fork()
+    const { link } = this.timeline
+    const fork = forkOf(link, this.challenge && parseLink(this.challenge.link))
+    this.#pushEntry(fork)
+    if (fork.atMs === link.atMs) this.timeline.fork()
+    else this.timeline = new Timeline(fork)
     this.epilogue = 0
-    history.pushState(null, '', formatLink(this.timeline.link))
-    this.#showNotice("Forked: later actions are discarded. The browser's Back button returns to the original run.")
+    this.#reachedMs = 0
+    this.#isOriginal = false
+    const what =
+      fork.atMs === link.atMs ? 'Forked: a new run starts here.' : "A fresh attempt starts after the challenge's opening."
+    this.notice = `${what} The browser's Back button returns to the original run.`
+    this.save()
   }
 
   allows(verb: ScriptVerb): boolean {
     return this.challenge?.verbs.includes(verb) ?? true
   }
 
-  perform(verb: ScriptVerb, ...args: number[]): void {
-    if (!this.allows(verb)) {
-      this.#showNotice(`The challenge does not allow the action "${actionLabels[verb]}".`)
-      return
-    }
+  perform(...move: LabMove): void {
+    this.performAll([move])
+  }
+
+  /** Performs the actions of one gesture. */
+  performAll(moves: readonly LabMove[]): void {
+    const [forbidden] = moves.find(([verb]) => !this.allows(verb)) ?? []
+    if (forbidden !== undefined) this.#showNotice(`The challenge does not allow the action "${actionLabels[forbidden]}".`)
+    if (forbidden !== undefined || moves.length === 0) return
+    const { link } = this.timeline
     this.notice = ''
+    if (isRewound(link, Math.max(this.#reachedMs, this.challenge ? this.#startMs : 0))) this.fork()
+    else if (this.#isOriginal) this.#pushEntry(link)
     this.epilogue = 0
-    if (this.timeline.upcoming.length > 0) this.fork()
-    if (!this.timeline.perform(verb, ...args))
+    this.#readingMs = 0
+    this.#isOriginal = false
+    if (!moves.every((move) => this.timeline.perform(...move)))
       this.notice = `A run holds at most ${actionsMax} actions. Go back or start a new run.`
     this.save()
+  }
+
+  heal(): void {
+    this.perform('heal')
   }
 
   propose(): void {
@@ -250,7 +310,7 @@ export class Player {
 
   selectServer(id: number): void {
     this.#serverId = id
-    this.#show()
+    this.save()
   }
 
   openMessage(id: number): void {
@@ -259,32 +319,51 @@ export class Player {
     this.save()
   }
 
-  async copyLink(): Promise<void> {
+  closeMessage(): void {
+    this.messageId = undefined
     this.save()
-    try {
-      await navigator.clipboard.writeText(location.href)
-      this.#showNotice('The link to this moment is copied.')
-    } catch {
-      // Browsers deny the clipboard to pages that come from another machine over plain HTTP.
-      this.#showNotice('Copy the link to this moment from the address bar.')
-    }
   }
 
-  /** Redraws, and writes the current moment into the URL. */
+  async copyLink(): Promise<void> {
+    if (this.isPlaying) this.#stop()
+    this.save()
+    const copied = formatLink(this.timeline.link)
+    let notice = 'The link to this moment is copied.'
+    try {
+      await navigator.clipboard.writeText(location.href)
+    } catch {
+      // Browsers deny the clipboard to pages that come from another machine over plain HTTP.
+      notice = 'Copy the link to this moment from the address bar.'
+    }
+    if (formatLink(this.timeline.link) === copied) this.#showNotice(notice)
+  }
+
+  /** Redraws, and writes the current moment into the history's entry. */
   save(): void {
     this.#show()
-    history.replaceState(null, '', formatLink(this.timeline.link))
+    const { speed, messageId, horizonMs, epilogue } = this
+    const view: View = { speed, serverId: this.#serverId, messageId, horizonMs, epilogue }
+    history.replaceState(view, '', formatLink(this.timeline.link))
+    this.#savedAtMs = performance.now()
   }
 
   #open(link: LabLink): void {
-    history.pushState(null, '', formatLink(link))
+    this.#pushEntry(link)
     this.load()
+  }
+
+  /** Leaves the current moment behind for the browser's Back button. */
+  #pushEntry(link: LabLink): void {
+    this.save()
+    history.pushState(null, '', formatLink(link))
   }
 
   #requestFrame(lastMs: number): void {
     this.#frame = requestAnimationFrame((frameMs) => {
       this.#requestFrame(frameMs)
-      this.#advance(Math.max(0, Math.min(frameMs - lastMs, frameMaxMs)) * this.speed)
+      const passedMs = Math.max(0, Math.min(frameMs - lastMs, frameMaxMs))
+      if (this.#readingMs > 0) this.#readingMs -= passedMs
+      else this.#advance(passedMs * this.speed)
     })
   }
 
@@ -297,12 +376,13 @@ export class Player {
       this.save()
       return
     }
-    this.#partialMs = toMs - cluster.nowMs
+    this.#partialMs = this.#readingMs > 0 ? 0 : toMs - cluster.nowMs
     if (cluster.nowMs === fromMs) this.#draw('ring')
+    else if (performance.now() - this.#savedAtMs > saveEveryMs) this.save()
     else this.#show()
   }
 
-  /** Stops early at the end of the lesson or of the run, and while presenting at each key moment. */
+  /** Stops early at the end of the lesson or of the run, at a caption that needs time, and while presenting at each key moment. */
   #playTo(toMs: number): 'pause' | 'go on' {
     const { timeline, telling } = this
     const { cluster, link } = timeline
@@ -310,16 +390,18 @@ export class Player {
     while (cluster.nowMs + stepMs <= toMs && !timeline.isOver) {
       timeline.seek(cluster.nowMs + stepMs)
       if (cluster.nowMs === endMs || (link.isPresenting && latestMoment(cluster, telling)?.atMs === cluster.nowMs)) return 'pause'
+      this.#readingMs = telling === undefined ? 0 : readingPauseMs(telling, cluster.nowMs, this.speed)
+      if (this.#readingMs > 0) break
     }
-    if (!timeline.isOver) return 'go on'
-    this.notice = `A run ends after ${runMaxMs / 1000} s, or earlier if it floods its lines. Go back or start a new run.`
-    return 'pause'
+    return timeline.isOver ? 'pause' : 'go on'
   }
 
   /** If the lesson's run ends without a caption of its own, the question follows at once. */
   #pause(): void {
     this.#stop()
-    const { cluster, link } = this.timeline
+    const { cluster, link, isOver } = this.timeline
+    if (isOver)
+      this.notice = `A run ends after ${runMaxMs / 1000} s, or earlier if it floods its lines. Go back or start a new run.`
     if (link.isPresenting && this.#isLessonOver && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#showEpilogue(1)
   }
 
@@ -330,11 +412,14 @@ export class Player {
     this.timeline.seek(epilogue > 0 ? askedAtMs : endMs)
   }
 
+  /** Every move in time begins here, so this also removes the notice, which is about one moment. */
   #stop(): void {
     cancelAnimationFrame(this.#frame)
     this.isPlaying = false
     this.#partialMs = 0
+    this.#readingMs = 0
     this.epilogue = 0
+    this.notice = ''
   }
 
   #showNotice(notice: string): void {
@@ -343,7 +428,8 @@ export class Player {
   }
 
   #show(): void {
-    this.horizonMs = Math.max(this.horizonMs, this.timeline.cluster.nowMs)
+    this.#reachedMs = Math.max(this.#reachedMs, this.timeline.cluster.nowMs)
+    this.horizonMs = Math.max(this.horizonMs, this.#reachedMs)
     this.#draw('all')
   }
 }

@@ -24,6 +24,7 @@ interface Slide {
 /** One screen for a projector. */
 export function Presenting({ player }: PlayerProps) {
   const { link, cluster } = player.timeline
+  const { attempt } = player
   const { lead = '', text, cause = '', isBad } = slideOf(player)
   // A remark if skein's Raft has deviated from Ongaro's thesis since the previous slide. `epilogue` is 0 during the run, 1 for
   // the question and 2 for the answer.
@@ -36,6 +37,11 @@ export function Presenting({ player }: PlayerProps) {
       <header>
         <LessonChoice player={player} />
         <ContrastButton player={player} />
+        {attempt && (
+          <span class={`verdict ${attempt.state}`} title={attempt.text} aria-live="polite">
+            {attempt.summary}
+          </span>
+        )}
         <Button onUse={() => player.back()}>Back</Button>
         <Button kind="primary" isOff={player.isFinished} onUse={() => player.next()}>
           Next

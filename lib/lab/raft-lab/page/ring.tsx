@@ -7,6 +7,7 @@ import { signOf } from '../message-names.js'
 import { type InFlightMessage, progressOf } from '../network.js'
 import type { LabServer } from '../server.js'
 import { type Circle, spreadDiscs } from '../spread-discs.js'
+import { movesOfStroke } from '../strokes.js'
 import { distance, onCircle, type Point, pathThrough, pointAlong, segmentsIntersect, sideOfLine } from './geometry.js'
 import { flightsOf } from './messages.js'
 import type { Player, PlayerProps } from './player.js'
@@ -196,12 +197,10 @@ function applyDrag(player: Player, locations: readonly Place[], start: Point, en
     player.perform(network.isBlocked(from, to) ? 'mend' : 'block', from, to)
   else if (from !== undefined) player.selectServer(from)
   else if (distance(start, end) >= dragMin) {
-    const crossed = pairsOf(locations).filter(([a, b]) => segmentsIntersect(a, b, start, end))
-    const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
+    const crossed = pairsOf(locations).flatMap(([a, b]) => (segmentsIntersect(a, b, start, end) ? [[a.id, b.id] as const] : []))
     const group = locations.filter((location) => sideOfLine(start, end, location) > 0).map(({ id }) => id)
-    // A stroke through the whole ring is one partition, and so counts as one action in a challenge.
-    if (!areAllCut && crossed.length === group.length * (locations.length - group.length)) player.perform('split', ...group)
-    else for (const [a, b] of crossed) player.perform(areAllCut ? 'mend' : 'cut', a.id, b.id)
+    const others = locations.map(({ id }) => id).filter((id) => !group.includes(id))
+    player.performAll(movesOfStroke({ crossed, sides: [group, others] }, network, (verb) => player.allows(verb)))
   }
 }
 

@@ -24,7 +24,14 @@ export function Switch({
 }: Labelled & { isOn: boolean; isFixed?: boolean; title?: string }) {
   return (
     <label title={title}>
-      <input type="checkbox" checked={isOn} disabled={isFixed} onChange={onUse} /> {children}
+      <input
+        type="checkbox"
+        checked={isOn}
+        disabled={isFixed}
+        onChange={onUse}
+        onKeyDown={({ key }) => key === 'Enter' && onUse()}
+      />{' '}
+      {children}
     </label>
   )
 }
