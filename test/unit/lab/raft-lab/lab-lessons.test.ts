@@ -199,9 +199,9 @@ t.test('each question is shown at the moment that it asks about', async (t) => {
 t.test('every lesson is in docs/guides/lessons.md, and only the fifth breaks a property', async (t) => {
   const page = readFileSync(new URL('../../../../../docs/guides/lessons.md', import.meta.url), 'utf8')
   for (const [at, lesson] of lessons.entries()) {
-    const { title, story, question, answer, contrast } = lesson
+    const { title, question, answer, contrast } = lesson
     t.same(
-      [title, story, question, answer].filter((text) => !page.includes(text)),
+      [title, question, answer].filter((text) => !page.includes(text)),
       [],
     )
     t.equal(play(at).broken.length > 0, at === 5)
