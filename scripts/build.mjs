@@ -13,7 +13,16 @@ const { values: flags } = parseArgs({ options: { package: flag, 'if-stale': flag
 
 const bundlers = ['bundle', 'commonjs', 'es-modules', 'few-chunks', 'pages', 'public-types'].map((name) => `scripts/${name}.mjs`)
 const packageSources = ['lib', ...bundlers, 'package.json', 'tsconfig.json', 'tsconfig.lib.json', 'tsconfig.pages.json']
-const testSources = [...packageSources, 'test', 'bench', 'examples', 'scripts/test-programs.mjs', 'tsconfig.tests.json']
+const testSources = [
+  ...packageSources,
+  'test',
+  'bench',
+  'examples',
+  'site/search.ts',
+  'site/sidebar.ts',
+  'scripts/test-programs.mjs',
+  'tsconfig.tests.json',
+]
 
 if (flags['test-deps']) run(join(root, 'scripts', 'test-deps.mjs'))
 await step('package', packageSources, buildPackage)

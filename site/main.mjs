@@ -29,6 +29,7 @@ if (!values.build) {
   const { default: express } = await import('express')
   const server = express()
     .use(values.base, express.static(join(site, 'dist')))
+    .use((_request, response) => response.status(404).sendFile('404.html', { root: join(site, 'dist') }))
     .listen(Number(values.port), '127.0.0.1', (error) => {
       if (error) throw error
       console.log(`The manual is at http://127.0.0.1:${server.address().port}${values.base}`)

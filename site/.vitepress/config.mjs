@@ -1,20 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { pageOf } from '../pages.mjs'
+import { miniSearch } from '../search.ts'
+import { sidebarOf } from '../sidebar.ts'
 
-/** The sidebar follows the manual's index: a group for each heading, and an entry for each list item that starts with a link. */
-function sidebar() {
-  const sections = readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8').split(/^#+ /m)
-  const groups = sections.map((section) => ({
-    text: section.split('\n')[0],
-    collapsed: true,
-    items: [...section.matchAll(/^- \[(.+?)\]\(([^)#]+)\)/gm)].map(([, text, link]) => ({
-      text,
-      link: `/${pageOf(posix.join('docs', link))}`,
-    })),
-  }))
-  return groups.filter(({ items }) => items.length > 0)
-}
+const index = readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8')
 
 /** Makes pages render as they do on GitHub: Mermaid blocks are diagrams, and `{{ }}` in code is not a Vue template. */
 function likeGitHub({ renderer: { rules }, utils }) {
@@ -68,12 +58,6 @@ function slugify(heading) {
     .replaceAll(' ', '-')
 }
 
-/** Guides rank above the reference and the benchmarks, and far above the API pages and the changelog, which mention everything. */
-const boostDocument = (id) => {
-  if (/\/reference\/api\/|\/internals\/|CHANGELOG/.test(id)) return 0.3
-  return /\/reference\/|\/bench\//.test(id) ? 0.5 : 1
-}
-
 // biome-ignore lint/style/noDefaultExport: VitePress requires it
 export default {
   title: 'skein',
@@ -96,8 +80,8 @@ export default {
       { text: 'Changelog', link: '/CHANGELOG' },
       { text: 'Raft lab', link: '/raft-lab.html', target: '_self' },
     ],
-    sidebar: sidebar(),
+    sidebar: sidebarOf(index, (path) => `/${pageOf(posix.join('docs', path))}`),
     outline: [2, 3],
-    search: { provider: 'local', options: { miniSearch: { searchOptions: { boostDocument } } } },
+    search: { provider: 'local', options: { miniSearch } },
   },
 }

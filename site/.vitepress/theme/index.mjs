@@ -2,6 +2,8 @@ import mermaidUrl from '@mermaid-js/tiny/dist/mermaid.tiny.js?url'
 import { useData } from 'vitepress'
 import DefaultTheme from 'vitepress/theme'
 import { h, onMounted, ref, watch } from 'vue'
+import { miniSearch } from '../../search.ts'
+import { notFound } from './not-found.mjs'
 import './style.css'
 
 let loading
@@ -30,5 +32,12 @@ const Diagram = {
   },
 }
 
+function enhanceApp({ app, siteData }) {
+  app.component('Diagram', Diagram)
+  // VitePress sends the functions of its configuration to the browser as text, without the words and helpers that they use.
+  const search = { provider: 'local', options: { miniSearch } }
+  siteData.value = { ...siteData.value, themeConfig: { ...siteData.value.themeConfig, search } }
+}
+
 // biome-ignore lint/style/noDefaultExport: VitePress requires it
-export default { extends: DefaultTheme, enhanceApp: ({ app }) => app.component('Diagram', Diagram) }
+export default { extends: DefaultTheme, Layout: () => h(DefaultTheme.Layout, null, { 'not-found': notFound }), enhanceApp }

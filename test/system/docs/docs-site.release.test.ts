@@ -7,7 +7,14 @@ import { launchBrowser, noBrowser, openPage } from '../../support/browser.js'
 import { root } from '../../support/documents.js'
 import { downloadEnv } from '../../support/download-env.js'
 
-/** Search terms, each with the guide that must be among its first three results. */
+/** Searches, each with the headings of the result that must come first. */
+const firstResults = {
+  'take a lock': /distributed locks/i,
+  mutex: /distributed locks/i,
+  'roll back a deploy': /roll ?back/i,
+  'figure 8': /Figure 8/,
+}
+/** Searches, each with a part of the address of a guide that must be among its first three results. */
 const searches = {
   'leader election': 'coordination',
   'distributed lock': 'coordination',
@@ -49,20 +56,30 @@ t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t
 
   await page.getByRole('button', { name: 'Search' }).click()
   const [input, results] = [page.locator('#localsearch-input'), page.locator('a.result')]
-  for (const [term, guide] of Object.entries(searches)) {
+  const search = async (term: string) => {
     await input.fill('')
     await results.first().waitFor({ state: 'detached' })
     await input.fill(term)
     await results.first().waitFor()
-    const firstThree = await Promise.all((await results.all()).slice(0, 3).map((link) => link.getAttribute('href')))
-    t.match(firstThree.join(' '), `/docs/guides/${guide}.html`, `a search for ${term}`)
   }
+  for (const [term, guide] of Object.entries(searches)) {
+    await search(term)
+    const firstThree = await Promise.all((await results.all()).slice(0, 3).map((link) => link.getAttribute('href')))
+    t.match(firstThree.join(' '), `/docs/guides/${guide}`, `a search for ${term}`)
+  }
+  for (const [term, headings] of Object.entries(firstResults)) {
+    await search(term)
+    t.match(await results.first().getAttribute('aria-label'), headings, `the first result for ${term}`)
+    t.notMatch(await results.first().getAttribute('href'), /troubleshooting|state-machines|reference/)
+  }
+  t.equal(await page.locator('.VPSidebar h2', { hasText: /^Reference$/ }).count(), 1, 'the sidebar has the heading Reference')
 
-  await input.fill('figure 8')
-  await t.resolves(
-    results.first().and(page.locator('[href*="guides/lessons.html#"]')).waitFor(),
-    'figure 8 finds its lesson first',
-  )
+  const lost = await browser.newPage()
+  t.equal((await lost.goto(`${url}docs/gone/distributed-locks.html`))?.status(), 404)
+  await lost.getByRole('button', { name: 'Search the manual' }).click()
+  await lost.locator('a.result').first().click()
+  await t.resolves(lost.locator('h1', { hasText: /locks/i }).waitFor(), 'a wrong address leads to its page through the search')
+  await lost.close()
 
   for (const [name, count] of Object.entries(diagrams)) {
     await page.goto(`${url}docs/${name}.html`)
