@@ -87,8 +87,8 @@ export function tasksProblem(
   const subject = qualifiedName(service, name)
   const title = isJob
     ? `Job ${subject} makes no progress`
-    : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
-      ? `${subject} keeps crashing`
+    : worst?.isLoop || (worst?.kind === 'failing' && !isShort)
+      ? `${subject} keeps ${worst.task.observed === 'complete' ? 'exiting' : 'crashing'}`
       : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${pluralize(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${presented.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
   // The ids of other problems that keep this task from starting.
@@ -98,7 +98,7 @@ export function tasksProblem(
   return {
     id: tasksProblemId(service.id),
     kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
-    severity: failsClients || frozen || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
+    severity: failsClients || frozen || (worst?.isLoop && isLoopOfAll && !isJob) ? 'critical' : 'warning',
     title,
     detail: joinNonEmpty(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
     remedy: ways || (isOfNodes ? remedyOfNodes(context, service) : remedy),

@@ -1,6 +1,6 @@
 /**
  * Classifies why a service's slots have no working task, for the problems in `skein status`. A slot is one replica, such as
- * `web.2`, and each of its tasks is one attempt to run it. Only slots that are not steady or have failed recently are read. Pure.
+ * `web.2`, and each of its tasks is one attempt to run it. Of the steady slots, only a few with earlier attempts are read. Pure.
  */
 
 import type { ProblemContext } from '../../control/manager/problem-context.js'
@@ -17,6 +17,7 @@ import {
   taskStateRank,
   wasDisplaced,
 } from '../../model/tasks/task.js'
+import { hasReason } from '../../model/tasks/task-status.js'
 import { runsMigration } from '../../protocol/store/resources/service/migrations.js'
 import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
@@ -33,6 +34,8 @@ export interface SlotProblem {
   readonly sinceMs?: number
   /** For the kind `node`. */
   readonly node?: string
+  /** Its last attempts have crashed, whether or not one runs at this moment. */
+  readonly isLoop?: boolean
   /** For a crash loop: the current task has outlived its predecessor, but has not run long enough to count as recovered. */
   readonly isOnTrial?: boolean
   /** For repeated crashes: how long a task must run to outlive them. */
@@ -66,11 +69,15 @@ export function slotProblemsOf(
   slotsMax: number,
   hasProblem: (node: string) => boolean,
 ) {
-  const { failures, unsteady } = context.view.taskCounts(service.id)
+  const { failures, unsteady, histories } = context.view.taskCounts(service.id)
   const slots = new Set<number>()
   for (const { slot, observedAtMs } of failures)
     if (context.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
   for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
+  // A task that exits with 0 is not among the failures, and its slot is steady whenever the next one runs.
+  const restarted = [...histories].filter(([ended]) => ended > 1).sort(([a], [b]) => b - a)
+  const sample = restarted.values().flatMap(([, each]) => each.unordered)
+  for (const slot of sample.take(slotsRead.least)) slots.add(slot)
   const all = [...slots].sort((a, b) => a - b).map((slot) => classifySlot(context, service, slot, hasProblem))
   return {
     slotProblems: all.filter((each) => typeof each === 'object'),
@@ -106,10 +113,12 @@ function classifySlot(
   const relapseMs = isLoop ? 2 * ranAtMostMs(last) : 0
   if (isLive && task.observed === 'running') {
     if (hasProblem(task.node ?? '')) return undefined
-    if (isFailing(task)) return { kind: 'unhealthy', task }
     const beyondMs = nowMs - task.observedAtMs - relapseMs
-    if (!isLoop || beyondMs > settledMs) return undefined
-    const loop = { kind: 'looping', task: last, sinceMs: (first ?? last).observedAtMs } as const
+    const isLooping = isLoop && beyondMs <= settledMs
+    // Between a program's exit and the end of its task, a loop is still a loop.
+    if (isFailing(task) && !(isLooping && hasReason(task, 'program-exited'))) return { kind: 'unhealthy', task }
+    if (!isLooping) return undefined
+    const loop = { kind: 'looping', task: last, sinceMs: (first ?? last).observedAtMs, isLoop } as const
     return beyondMs > outlivedMs ? { ...loop, isOnTrial: true } : { ...loop, relapseMs }
   }
   const end = isLive ? undefined : slotEnd(view, service.id, slot)
@@ -123,7 +132,7 @@ function classifySlot(
   // The desired state `ready` means that the replacement is waiting for its restart. A migration has it until it is prepared.
   const awaitsRestart = task.desired === 'ready' && (task.startAfterMs !== undefined || !runsMigration(view, task))
   if (first !== undefined && last !== undefined && (task.observed !== 'pending' || awaitsRestart))
-    return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs }
+    return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs, isLoop }
   // A task that completes and is restarted repeats on purpose.
   if (earlier.at(-1)?.observed === 'complete' && awaitsRestart) return 'finished'
   return { kind: task.observed === 'pending' ? 'pending' : 'starting', task, sinceMs }

@@ -114,7 +114,7 @@ function sentenceOf(reason: TaskReason): string {
     case 'healthy-again':
       return 'healthy again'
     case 'program-exited':
-      return 'fails its health check: its program has exited'
+      return 'its program has exited'
     case 'update-blocked':
       return `not replaced by the new version: ${reason.detail}`
     case 'never-healthy':

@@ -71,6 +71,32 @@ t.test('a crash loop is one entry with a stable id and start time, even while it
   t.same(titlesOf(sim.deploy('v2').run(60_000)), [])
 })
 
+t.test('a loop keeps its title and severity while its tasks run, exit and wait', async (t) => {
+  for (const [version, replicas, title] of [
+    ['exits', 1, 'critical: web keeps exiting'],
+    ['exits', 3, 'critical: web keeps exiting'],
+    ['exits 2', 3, 'warning: web keeps exiting'],
+    ['crashes', 3, 'critical: web keeps crashing'],
+    ['crashes 2', 3, 'warning: web keeps crashing'],
+  ] as const) {
+    const sim = web(replicas, version).run(40_000)
+    const seen = new Set<string>()
+    for (let step = 0; step < 400; step++) seen.add(titlesOf(sim.run(250)).join())
+    t.same([...seen], [title], `${replicas} of ${version}`)
+  }
+})
+
+t.test('a program that has just exited is not said to fail a health check', async (t) => {
+  for (const [sim, title, detail] of [
+    [web(1, 'exits').run(40_000), 'web keeps exiting', /^web\.1 stopped on/],
+    [web(1), 'web runs 1 of 1 task, 1 not healthy', /^web\.1 on n\d: its program has exited$/],
+  ] as const) {
+    while (sim.running(sim.id).length === 0) sim.run(100)
+    for (const task of sim.running(sim.id)) sim.observe(task, 'running', taskStatus({ code: 'program-exited' }).message)
+    t.match(listOf(sim), [{ title, detail }])
+  }
+})
+
 t.test('each kind of task failure has its own message', async (t) => {
   const ready = { task: { ready: { command: ['true'] } } }
   for (const [sim, title, detail] of [
@@ -82,7 +108,7 @@ t.test('each kind of task failure has its own message', async (t) => {
     [web(2, 'wavers', ready), 'critical: web runs 2 of 2 tasks, 2 not ready', /no database/],
     [web(1, 'crashes', { restart: { when: 'none' } }), 'critical: web runs 0 of 1 task', /is not restarted/],
     [web(1, 'v1', { placement: { constraints: ['node.labels.a==b'] } }), 'critical: web runs 0 of 1 task', /no suitable node/],
-    [web(1, 'exits', { ports: [{ name: 'http' }] }).run(30_000), /critical: web (runs 0|keeps crashing)/, /now complete/],
+    [web(1, 'exits', { ports: [{ name: 'http' }] }).run(30_000), 'critical: web keeps exiting', /now complete/],
   ] as const) {
     t.match([titlesOf(sim).join(), listOf(sim)[0]?.detail], [title, detail])
     t.equal(listOf(sim).length, 1)
