@@ -270,6 +270,8 @@ export interface LogBatch {
   readonly rows: readonly LogRow[]
   /** Why lines may be missing. */
   readonly notices?: readonly string[]
+  /** The names of the nodes that did not respond. An empty name stands for the managers. */
+  readonly unanswered?: readonly string[]
   /** Marks the first item. `nextMs` is the `until` or `since` of the next page, if there is one. With `isLive`, new lines follow. */
   readonly page?: { readonly nextMs: number | undefined; readonly isLive: boolean }
 }
@@ -372,6 +374,9 @@ export type DirectAction =
     }
 
 export type DashboardAction = DirectAction | (PlannedAction & Pick<Plan, 'version'>)
+
+/** A text message to a terminal: its new size, or the end of the command's input. */
+export type TerminalControl = { readonly columns: number; readonly rows: number } | { readonly isEnd: true }
 
 /** The last message of a terminal. */
 export type TerminalEnd = { readonly exitCode: number } | { readonly why: string }

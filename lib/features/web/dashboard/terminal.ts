@@ -1,6 +1,6 @@
 /**
  * The server side of the dashboard's terminal: connects a WebSocket to a command in a task. Binary messages carry input and
- * output. A text message is a resize from the browser, or the final `TerminalEnd` from the server.
+ * output. A text message is a `TerminalControl` from the browser, or the final `TerminalEnd` from the server.
  */
 import { on } from 'node:events'
 import type { IncomingMessage } from 'node:http'
@@ -12,9 +12,12 @@ import { messageOf } from '../../../base/errors.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { queryOf } from '../http-server.js'
-import { type TerminalEnd, terminalPieceBytes } from './protocol.js'
+import { type TerminalControl, type TerminalEnd, terminalPieceBytes } from './protocol.js'
 
-const sizeSchema = v.strictObject({ columns: v.number(), rows: v.number() })
+const controlSchema = v.union([
+  v.strictObject({ columns: v.number(), rows: v.number() }),
+  v.strictObject({ isEnd: v.literal(true) }),
+])
 /** Keeps proxies from closing a quiet terminal, and ends the command of a browser that has vanished. */
 const pingEveryMs = 20_000
 
@@ -53,8 +56,11 @@ async function run(cluster: Cluster, ws: WebSocket, query: URLSearchParams, sign
   // Pauses the socket while the task does not take its input.
   const messages = on(ws, 'message', { signal, highWaterMark: 16 })
   async function* input() {
-    for await (const [data, isBinary] of messages)
-      yield isBinary ? (data as Buffer) : v.parse(sizeSchema, JSON.parse(String(data)))
+    for await (const [data, isBinary] of messages) {
+      const item: Buffer | TerminalControl = isBinary ? data : v.parse(controlSchema, JSON.parse(String(data)))
+      if ('isEnd' in item) return
+      yield item
+    }
   }
   const task = await cluster.tasks.get(query.get('task') ?? '', { signal })
   const terminal = query.has('columns') ? { columns: Number(query.get('columns')), rows: Number(query.get('rows')) } : undefined

@@ -5,7 +5,8 @@
 import { FitAddon } from '@xterm/addon-fit'
 import { Terminal } from '@xterm/xterm'
 import styles from '@xterm/xterm/css/xterm.css'
-import { type TerminalEnd, terminalPieceBytes } from '../../protocol.js'
+import { editLine } from '../../line-editor.js'
+import { type TerminalControl, type TerminalEnd, terminalPieceBytes } from '../../protocol.js'
 
 interface TerminalOptions {
   readonly task: string
@@ -62,10 +63,21 @@ export function openTerminal(box: HTMLElement, { task, command, token, hasTermin
     for (let at = 0; at < bytes.length && socket.readyState === WebSocket.OPEN; at += terminalPieceBytes)
       socket.send(bytes.subarray(at, at + terminalPieceBytes))
   }
-  terminal.onData(hasTerminal ? send : lineEditor(terminal, send))
-  terminal.onResize(({ cols: columns, rows }) => {
-    if (hasTerminal && socket.readyState === WebSocket.OPEN) socket.send(JSON.stringify({ columns, rows }))
-  })
+  const control = (message: TerminalControl): void => {
+    if (socket.readyState === WebSocket.OPEN) socket.send(JSON.stringify(message))
+  }
+  let line = ''
+  const sendLines = (typed: string): void => {
+    const edit = editLine(line, typed)
+    line = edit.line
+    terminal.write(edit.echo)
+    send(edit.input)
+    if (!edit.isEnd) return
+    control({ isEnd: true })
+    typing.dispose()
+  }
+  const typing = terminal.onData(hasTerminal ? send : sendLines)
+  if (hasTerminal) terminal.onResize(({ cols: columns, rows }) => control({ columns, rows }))
   return () => {
     socket.onclose = null
     socket.onmessage = null
@@ -74,24 +86,5 @@ export function openTerminal(box: HTMLElement, { task, command, token, hasTermin
     else socket.close()
     sizes.disconnect()
     terminal.dispose()
-  }
-}
-
-/** Does what a terminal's line discipline would: echo, Backspace and Enter. */
-function lineEditor(terminal: Terminal, send: (text: string) => void): (typed: string) => void {
-  const line: string[] = []
-  return (typed) => {
-    if (typed.startsWith('\u001b')) return
-    for (const char of typed) {
-      if (char === '\r') {
-        terminal.write('\n')
-        send(`${line.splice(0).join('')}\n`)
-      } else if (char === '\u007f') {
-        if (line.pop() !== undefined) terminal.write('\b \b')
-      } else if (char >= ' ') {
-        line.push(char)
-        terminal.write(char)
-      }
-    }
   }
 }
