@@ -5,10 +5,10 @@
 import type { IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
 import * as v from 'valibot'
-import { SkeinError } from '../../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { planDrain, planServiceRollback, rejectStale } from './plans.js'
+import { planDrain, planServiceRollback, rejectStale, stalePlanText } from './plans.js'
 import type { DashboardAction } from './protocol.js'
 
 /** The longest queue name and job id fit, even if JSON escapes every character. */
@@ -62,7 +62,10 @@ export async function executeAction(cluster: Cluster, action: DashboardAction): 
   }
   if (verb === 'rollbackStack') {
     const { stacks, name } = scopeOf(cluster, target)
-    return await stacks.rollback(name, { to: action.to, ifVersion: action.version, wait: false })
+    return await stacks.rollback(name, { to: action.to, ifVersion: action.version, wait: false }).catch((error: unknown) => {
+      // The client's message quotes the versions of both plans, which the page does not show.
+      throw isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? new SkeinError(error.code, stalePlanText, error.detail) : error
+    })
   }
   if (verb === 'stopStack' || verb === 'startStack') {
     const { stacks, name } = scopeOf(cluster, target)

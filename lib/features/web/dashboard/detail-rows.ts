@@ -6,6 +6,7 @@
 import { formatMemory } from '../../../base/text/size-text.js'
 import { linesOfFates } from '../../../model/data/fate-lines.js'
 import { truncateEventText } from '../../../model/event.js'
+import { changedFields } from '../../../model/spec/changed-fields.js'
 import { plainText } from '../../../model/tasks/log-text.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
 import { hiddenValue, isPrivateLabel, redactValues } from '../../../model/tenants/hidden.js'
@@ -55,6 +56,12 @@ export function changeText({ path, type, from, to }: FieldChange): string {
     .map((value) => truncateEventText(JSON.stringify(isPrivate ? hiddenValue : redactValues(value))))
   const short = values.map((value) => value.replace(/(@sha256:\w{12})\w+/, '$1'))
   return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
+}
+
+/** Each field that differs, with its values unless the page of the spec hides them. */
+export function specChanges(from: object, to: object): string[] {
+  const visible = new Map(changedFields(redactValues(from), redactValues(to)).map((change) => [change.path, change]))
+  return changedFields(from, to).map(({ path, type }) => changeText(visible.get(path) ?? { path, type }))
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Filters the dashboard's events, and groups those that repeat. Runs in the browser. */
-import { crashMessageOf, sentenceOf, toneOfEvent } from './event-text.js'
+import { crashMessageOf, type EventSentence, sentenceOf, toneOfEvent } from './event-text.js'
 import type { EventRow } from './protocol.js'
 
 export interface EventGroup {
@@ -17,6 +17,9 @@ export interface EventFilter {
   /** `problems` for failures and warnings, or `requested` for the changes that somebody asked for. */
   readonly only?: string
 }
+
+const onNode = /^on (\S+): /
+const latestPrefix = 'Most recently: '
 
 /** The page that shows what the event is about. A task's event is about its service. */
 export function subjectOf({ kind, name }: EventRow): { readonly kind: 'services' | 'nodes'; readonly name: string } | undefined {
@@ -62,8 +65,34 @@ export function groupEvents(events: readonly EventRow[]): EventGroup[] {
   return Array.from(groups, ([key, events]) => ({ key, events })).sort((a, b) => Number(b.events[0].id) - Number(a.events[0].id))
 }
 
+/** A sentence that is true of every event in the group. */
+export function sentenceOfGroup(events: EventGroup['events']): EventSentence {
+  const [latest] = events
+  const [before, name, after] = sentenceOf(latest)
+  const [names, details] = [distinct(events.map((each) => each.name)), distinct(events.map(({ detail }) => detail))]
+  if (names.length === 1 && details.length === 1) return [before, name, after]
+  const reasons = distinct(details.map((detail) => detail.replace(onNode, '')))
+  if (latest.kind !== 'task' || reasons.length > 1) return [`${latestPrefix}${before}`, name, after]
+  const nodes = distinct(details.map((detail) => onNode.exec(detail)?.[1])).sort()
+  const where = nodes.includes(undefined) ? '' : `on ${nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(' and ')}: `
+  const sentence = sentenceOf({ ...latest, detail: `${where}${reasons[0]}` })
+  if (names.length === 1) return sentence
+  const service = subjectOf(latest)?.name ?? name
+  return sentence[0] === 'Task ' ? ['Tasks of ', service, sentence[2]] : [`${latestPrefix}${before}`, name, after]
+}
+
+/** The message of the group's crashes, which may differ in their numbers. */
+export function messageOfGroup(events: EventGroup['events']): string | undefined {
+  const [latest, ...others] = distinct(events.map(({ lines }) => crashMessageOf(lines)))
+  return others.length === 0 ? latest : `${latestPrefix}${latest}`
+}
+
+function distinct<T>(items: readonly T[]): T[] {
+  return [...new Set(items)]
+}
+
 /** Leaves out what differs between repeats: the node, a run's time, and the numbers in a message, such as a process id. */
 function repeatKeyOf({ kind, action, by, detail, lines }: EventRow): string {
-  const reason = detail.replace(/^on \S+: |\d{4}-\d\d-\d\dT[\d:.]+Z/g, '')
+  const reason = detail.replace(onNode, '').replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, '')
   return JSON.stringify([kind, action, by, reason, crashMessageOf(lines)?.replace(/\d+/g, '0')])
 }

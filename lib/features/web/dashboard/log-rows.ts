@@ -52,7 +52,7 @@ export async function* logRows(
   const joiner = new LinePieceJoiner()
   const rows = [...lines.flatMap((line) => joiner.push(line)), ...joiner.end()].sort((a, b) => a.atMs - b.atMs)
   const isLive = query.has('follow') && until === undefined && (sign === -1 || nextMs === undefined)
-  yield { rows, notices, page: { nextMs, isLive } }
+  yield { rows, ...gapsOf(notices), page: { nextMs, isLive } }
   if (isLive) yield* following(sources, rows, nextMs === undefined ? (since?.getTime() ?? 0) : nextMs + 1)
 }
 
@@ -67,7 +67,7 @@ async function pageOf(sources: readonly Source[], grep: string, count: number, s
   if (last !== undefined && all.some((line) => sign * msOf(line) > sign * msOf(last))) ends.push(msOf(last) + sign)
   const [nextMs] = ends.sort((a, b) => sign * (a - b))
   const lines = nextMs === undefined ? all : all.filter((line) => sign * msOf(line) < sign * nextMs)
-  return { lines, nextMs, notices: [...new Set(responses.flatMap(({ notices }) => notices.map(noticeText)))] }
+  return { lines, nextMs, notices: responses.flatMap(({ notices }) => notices) }
 }
 
 /** About `count` lines of one source. `nextMs` is the nearest time that they do not cover. */
@@ -106,7 +106,7 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
     for await (const line of lines) {
       const rows = line.notice ? [] : joiner.push(line).filter(isNew)
       if (rows.length > 0) yield { rows }
-      else if (line.notice && line.notice !== 'deleted') yield { rows, notices: [noticeText(line)] }
+      else if (line.notice && line.notice !== 'deleted') yield { rows, ...gapsOf([line]) }
     }
     await pumps
   } catch (error) {
@@ -149,7 +149,14 @@ async function collect(response: AsyncIterable<LogLine>) {
 }
 
 const msOf = ({ at }: LogLine): number => at.getTime()
-const noticeText = ({ text }: Pick<LogLine, 'text'>): string => text.replace('[skein] ', '')
+
+function gapsOf(notices: readonly LogLine[]): Pick<LogBatch, 'notices' | 'unanswered'> {
+  const unanswered = notices.filter(({ notice }) => notice === 'unanswered').map(({ node }) => node)
+  return {
+    notices: [...new Set(notices.map(({ text }) => text.replace('[skein] ', '')))],
+    ...(unanswered.length > 0 && { unanswered: [...new Set(unanswered)] }),
+  }
+}
 
 function timeOf(query: URLSearchParams, option: string): Date | undefined {
   if (!query.has(option)) return undefined

@@ -5,15 +5,17 @@
 
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../base/errors.js'
-import { changedFields } from '../../../model/spec/changed-fields.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { changeText, drainLines } from './detail-rows.js'
+import { changeText, drainLines, specChanges } from './detail-rows.js'
 import type { Plan, PlanLine, StatusTone } from './protocol.js'
 
 interface Cancellable {
   readonly signal?: AbortSignal
 }
+
+export const stalePlanText =
+  'Nothing was changed, because the plan has changed since it was shown. Check the new plan, and confirm again.'
 
 export async function planStackRollback(
   { stacks }: Pick<Cluster, 'stacks'>,
@@ -22,10 +24,7 @@ export async function planStackRollback(
   o: Cancellable,
 ): Promise<Plan> {
   const { version, warnings, create, update, remove } = await stacks.planRollback(name, { ...o, to, onWarning: () => undefined })
-  const updates = update.map(({ current, spec }) => {
-    const paths = changedFields(current.spec, spec).map(({ path }) => path)
-    return `${spec.name} is updated: ${paths.join(', ')}`
-  })
+  const updates = update.map(({ current, spec }) => `${spec.name} is updated: ${specChanges(current.spec, spec).join(', ')}`)
   const lines = [
     ...linesOf(
       'warn',
@@ -61,8 +60,7 @@ export async function planDrain({ nodes }: Cluster, ref: string, o: Cancellable)
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT */
 export function rejectStale({ version }: Plan, expected: number): void {
   if (version === expected) return
-  const message = 'Nothing was changed, because the plan has changed since it was shown. Check the new plan, and confirm again.'
-  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { version } })
+  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', stalePlanText, { expected, current: { version } })
 }
 
 function linesOf(tone: StatusTone, texts: readonly string[]): readonly PlanLine[] {

@@ -55,7 +55,10 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
   },
   async job({ cluster, ref, query, signal }) {
     const { queues, name } = scopeOf(cluster, ref)
-    const job = await queues.job(name, query.get('id') ?? '', { signal })
+    const id = query.get('id') ?? ''
+    let job = await queues.job(name, id, { signal })
+    // A pasted id often has a space around it, but an id may also contain one.
+    if (job === undefined && ![id, ''].includes(id.trim())) job = await queues.job(name, id.trim(), { signal })
     return { job: job && jobDetails(job) }
   },
   async schedules({ cluster, ref, query, signal }) {

@@ -93,8 +93,9 @@ class Api {
     try {
       const token = await this.#sessions.begin(secret, acceptsKeys)
       const session = token === undefined ? undefined : this.#sessions.find(token, acceptsKeys)
+      const advice = this.#deps.onLinkSpent ? 'A new link waits in the terminal that runs skein dashboard.' : 'Ask for a new one.'
       if (session) sendJson(response, 200, { token, access: session.access })
-      else sendJson(response, 401, { error: 'This link was already used, or has expired.' })
+      else sendJson(response, 401, { error: `This link was already used, or has expired. ${advice}` })
     } catch (error) {
       if (isOneOf(error, rejectionCodes)) throw error
       // Other errors name the managers' addresses, which a stranger must not learn.

@@ -1,7 +1,13 @@
 /** Tests how the dashboard words, filters and groups events. */
 import * as fc from 'fast-check'
 import t from 'tap'
-import { eventsAbout, filterEvents, groupEvents } from '../../../../lib/features/web/dashboard/event-groups.js'
+import {
+  eventsAbout,
+  filterEvents,
+  groupEvents,
+  messageOfGroup,
+  sentenceOfGroup,
+} from '../../../../lib/features/web/dashboard/event-groups.js'
 import { crashMessageOf, sentenceOf, toneOfEvent } from '../../../../lib/features/web/dashboard/event-text.js'
 import type { EventRow } from '../../../../lib/features/web/dashboard/protocol.js'
 
@@ -76,6 +82,37 @@ t.test('repeats are grouped, and different events are not', async (t) => {
       groups,
       name,
     )
+})
+
+t.test('a group’s sentence is true of all its events', async (t) => {
+  const crash = (task: string, node: string) => `task ${task} failed|on ${node}: killed`
+  const runs = [0, 60_000].map((ms) => `job a started|for ${new Date(ms).toISOString()}`)
+  for (const [events, sentence] of [
+    [[crash('web.1', 'a'), crash('web.1', 'a')], 'Task web.1 failed on a: killed'],
+    [[crash('web.1', 'b'), crash('web.1', 'a')], 'Task web.1 failed on a and b: killed'],
+    [[crash('web.1', 'a'), crash('web.2', 'a'), crash('web.1', 'a')], 'Tasks of web failed on a: killed'],
+    [[...'abcd'].map((node, at) => crash(`shop/web.${at % 2}`, node)), 'Tasks of shop/web failed on 4 nodes: killed'],
+    [['task web.1 rejected|no driver', 'task web.2 rejected|on a: no driver'], 'Tasks of web could not start: no driver'],
+    [['task web.1 moved|from a to b', 'task web.2 moved|from a to b'], 'Tasks of web moved from a to b'],
+    [['task web.* failed|7 more', 'task web.* failed|7 more'], '7 more tasks of web failed'],
+    [['task web.1 files-kept', 'task web.2 files-kept'], 'Most recently: The files that web.2 changed were kept'],
+    [runs, 'Most recently: Job a started its run for 1970-01-01T00:01:00.000Z'],
+  ] as const)
+    t.strictSame(
+      groupEvents(events.map(eventOf)).map((group) => sentenceOfGroup(group.events).join('')),
+      [sentence],
+    )
+})
+
+t.test('a group’s message says so if only the latest crash has it', async (t) => {
+  const messageOf = (...outputs: string[]) =>
+    groupEvents(outputs.map((output, id) => eventOf(`task a.1 failed|||${output}`, id))).map(({ events }) =>
+      messageOfGroup(events),
+    )
+  t.strictSame(
+    [messageOf('[7] died', '[7] died'), messageOf('[7] died', '[8] died')],
+    [['[7] died'], ['Most recently: [8] died']],
+  )
 })
 
 t.test('a group keeps its key while its oldest events expire', async (t) => {

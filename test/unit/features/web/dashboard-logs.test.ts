@@ -4,7 +4,7 @@
  */
 import * as fc from 'fast-check'
 import t from 'tap'
-import { specRows } from '../../../../lib/features/web/dashboard/detail-rows.js'
+import { specChanges, specRows } from '../../../../lib/features/web/dashboard/detail-rows.js'
 import { logRows } from '../../../../lib/features/web/dashboard/log-rows.js'
 import { lastLinesOf, trimLogWindow, withNewRows } from '../../../../lib/features/web/dashboard/log-view.js'
 import type { LogBatch, LogRow } from '../../../../lib/features/web/dashboard/protocol.js'
@@ -64,6 +64,30 @@ t.test('pieces become one row, and followed lines neither repeat the page nor do
     ),
     ['ORDER', 'other', 'waited', 'new'],
   )
+})
+
+t.test('a page names the nodes that did not respond, so that the browser can ask again', async (t) => {
+  async function* logs(): AsyncGenerator<LogLine> {
+    yield { ...lineOf('[skein] w1 did not respond'), node: 'w1', notice: 'unanswered' }
+    yield { ...lineOf('[skein] old lines are deleted'), notice: 'deleted' }
+  }
+  const batches = logRows({ services: { logs } } as never, 'a,b', new URLSearchParams(), new AbortController().signal)
+  const [{ notices, unanswered } = {}] = await Array.fromAsync(batches)
+  t.strictSame([notices, unanswered], [['w1 did not respond', 'old lines are deleted'], ['w1']])
+})
+
+t.test('a plan shows the values of a change, except those that a viewer may not see', async (t) => {
+  const specOf = (replicas: number, secret: string) => ({
+    mode: { replicas },
+    task: { env: { KEY: secret }, payload: { token: secret } },
+    routes: [{ requestHeaders: { authorization: secret } }],
+  })
+  t.strictSame(specChanges(specOf(5, 'a'), specOf(2, 'b')), [
+    '~ mode.replicas 5 → 2',
+    '~ task.env.KEY',
+    '~ task.payload.token',
+    '~ routes',
+  ])
 })
 
 t.test('the page drops rows far from the viewed one in whole milliseconds, and records where to reload them', async (t) => {
