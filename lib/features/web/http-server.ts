@@ -139,9 +139,9 @@ export function sendJson(response: ServerResponse, status: number, body: object)
   response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
 }
 
-export function sendError(response: ServerResponse, error: unknown): void {
+export function sendError(response: ServerResponse, error: unknown, message = messageOf(error)): void {
   if (response.headersSent) response.destroy()
-  else sendJson(response, statusOf(error), { error: messageOf(error) })
+  else sendJson(response, statusOf(error), { error: message })
 }
 
 function listenFailure(option: string, address: string, cause: unknown): SkeinError {

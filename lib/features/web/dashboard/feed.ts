@@ -5,15 +5,16 @@
  */
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../base/clock.js'
-import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
+import type { AccessKey } from '../../../protocol/contract/access.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { DashboardRows, EventRow, ProblemRow } from './protocol.js'
 import { QueueMeter } from './queue-rows.js'
+import { readFailureText } from './read-failure.js'
 import { eventRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { DashboardTables } from './tables.js'
 
-/** `queues` is for keys that may see only queues. Nothing else is requested, because each rejection would enter the audit trail. */
+/** `queues` is for keys that may see only queues and the status. Asking for more would fill the audit trail with rejections. */
 export type FeedScope = 'all' | 'queues'
 
 /** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */
@@ -29,6 +30,10 @@ const usageEveryMs = 2_000
 /** Task events have their own limit, so that a crash loop cannot push out the record of who changed what. */
 const eventsRetained = { tasks: 200, others: 500 }
 
+export function scopeOfKey(key: AccessKey | undefined): FeedScope {
+  return key?.role === 'coordinator' ? 'queues' : 'all'
+}
+
 export class DashboardFeed {
   readonly tables = new DashboardTables()
   readonly #cluster: Cluster
@@ -43,18 +48,18 @@ export class DashboardFeed {
     this.#clock = clock
   }
 
-  start(scope: FeedScope = 'all'): void {
+  start(scope: FeedScope): void {
     const [cluster, { signal }] = [this.#cluster, this.#stopping]
     setMaxListeners(0, signal)
     this.tables.replace('faults', [])
     void this.#repeat('queues', () => this.#readQueues(), queuesEveryMs)
+    void this.#repeat('status', async () => {
+      this.#publish('status', [statusRow(await cluster.clusterStatus({ signal, deadlineMs: 2_000 }))])
+    })
     if (scope === 'queues') {
       for (const name of ['nodes', 'services', 'tasks'] as const) this.#publish(name, [])
       return
     }
-    void this.#repeat('status', async () => {
-      this.#publish('status', [statusRow(await cluster.clusterStatus({ signal, deadlineMs: 2_000 }))])
-    })
     void this.#repeat('problems', async () => this.#publish('problems', await this.#problems()), problemsEveryMs)
     void this.#repeat('usage', () => this.#readUsage(), usageEveryMs)
     void this.#repeat('events', () => this.#followEvents())
@@ -139,7 +144,7 @@ export class DashboardFeed {
         await step()
         await pause(this.#clock, pauseMs, signal)
       } catch (error) {
-        this.#faults.set(id, { id, why: messageOf(error) })
+        this.#faults.set(id, { id, why: readFailureText(error) })
         this.tables.replace('faults', [...this.#faults.values()])
         await pause(this.#clock, retryMs, signal)
       }

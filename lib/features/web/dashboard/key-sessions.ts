@@ -9,6 +9,7 @@ import { pause } from '../../../base/pause.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { scopeOfKey } from './feed.js'
 import { digestOf, issueSecret } from './link-key-auth.js'
 import { groupBy } from './summary.js'
 import { Viewer } from './viewer.js'
@@ -124,7 +125,7 @@ export class KeySessions {
       const [largest] = groups.sort((a, b) => b.length - a.length)
       largest?.sort((a, b) => a.usedMs - b.usedMs)[0].ended.abort()
     }
-    const viewer = new Viewer(client.namespace(allNamespaces), this.#deps.clock, key.role === 'coordinator' ? 'queues' : 'all')
+    const viewer = new Viewer(client.namespace(allNamespaces), this.#deps.clock, () => scopeOfKey(key))
     const signedIn = { key, viewer, ended, streams: 0, usedMs: this.#deps.clock.now(), sessions: new Map<string, true>() }
     this.#keys.set(key.id, signedIn)
     setMaxListeners(0, ended.signal)

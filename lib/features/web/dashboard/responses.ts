@@ -2,13 +2,13 @@
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../../../base/clock.js'
-import { messageOf } from '../../../base/errors.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
-import { queryOf, sendJson } from '../http-server.js'
+import { queryOf, sendError, sendJson } from '../http-server.js'
 import { readScript } from '../read-page.js'
 import { executeAction, readAction } from './actions.js'
 import { logRows } from './log-rows.js'
 import { heartbeatMs } from './protocol.js'
+import { readFailureText } from './read-failure.js'
 import { readerOf } from './reads.js'
 import { type DashboardSession, type DashboardSessions, forbidden } from './sessions.js'
 
@@ -65,7 +65,11 @@ export async function serveSession(
       session.token === '' ? 'Read-only access shows no jobs.' : 'A read-only link shows no jobs. Sign in with an access key.',
     )
   const read = readerOf(name)
-  if (read) return sendJson(response, 200, await read({ cluster, ref, query, signal, httpPorts: deps.httpPorts }))
+  if (read)
+    return await read({ cluster, ref, query, signal, httpPorts: deps.httpPorts }).then(
+      (answer) => sendJson(response, 200, answer),
+      (error: unknown) => sendError(response, error, readFailureText(error)),
+    )
   if (route === 'DELETE /api/session' && session.token !== '') deps.sessions.end(session)
   else if (route !== 'POST /api/action') return sendJson(response, 404, { error: 'There is no such path.' })
   else if (session.access !== 'operate') throw forbidden('This session is read-only.')
@@ -88,7 +92,7 @@ async function sendStream(
   try {
     for await (const item of items) if (!send(item)) await once(response, 'drain', { signal })
   } catch (error) {
-    if (!signal.aborted) send({ error: messageOf(error) })
+    if (!signal.aborted) send({ error: readFailureText(error) })
   } finally {
     cancelHeartbeat()
     cancelExpiry?.()

@@ -189,6 +189,7 @@ function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): C
   if (hasFailed(task)) return { state, tone: 'bad', why: task.exhausted ? `${why}; it will not be restarted` : why }
   if (desired === 'shutdown' || desired === 'remove') return { state: task.away ? 'lost' : 'stopping', tone: 'off', why: '' }
   if (task.away) return { state: 'unreachable', tone: 'warn', why: 'the node is down' }
+  if (state === 'running' && hasReason(task, 'program-exited')) return { state: 'exiting', tone: 'warn', why }
   if (state === 'running' && task.ready === false) return { state: 'not ready', tone: 'warn', why }
   if (state === 'running' && isFailing(task)) return { state: 'unhealthy', tone: 'warn', why }
   if (state === 'pending' && !hasReason(task, 'waiting-for-node')) return { state, tone: 'warn', why }
@@ -218,7 +219,7 @@ export function eventRow(event: ClusterEvent): EventRow {
 export function problemRows({ items, omitted, unchecked = [], limitedTo }: ProblemList): ProblemRow[] {
   const rows = items.map(
     (
-      { id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash, unknown },
+      { id, kind, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash, unknown },
       rank,
     ): ProblemRow => {
       const queue = /^queue\/\w+\/(.+)$/s.exec(id)?.[1]
@@ -228,7 +229,8 @@ export function problemRows({ items, omitted, unchecked = [], limitedTo }: Probl
         rank,
         tone: severity === 'critical' ? 'bad' : 'warn',
         title,
-        detail: plainText(detail),
+        // The client's detail quotes the error of its last call.
+        detail: kind === 'unreachable' ? 'nothing is known about the cluster' : plainText(detail),
         remedy,
         sinceMs: since.getTime(),
         isOld: stale,

@@ -7,6 +7,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { labelOfKey } from '../../../model/tenants/access-key.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { scopeOfKey } from './feed.js'
 import { accessTokenIn, type ConnectWithKey, KeySessions, type SignedInKey } from './key-sessions.js'
 import { LinkKeyAuth } from './link-key-auth.js'
 import type { SessionAccess, SessionIdentity } from './protocol.js'
@@ -45,11 +46,13 @@ export class DashboardSessions {
   readonly #keys: KeySessions
   /** The open streams and terminals, with the tokens of their sessions. */
   readonly #open = new Map<AbortController, string>()
+  /** The access key with which the server itself runs, if it has one. */
+  #ownKey: AccessKey | undefined
 
   constructor(deps: SessionsDeps) {
     this.#deps = deps
     this.#links = new LinkKeyAuth(deps.clock)
-    this.#linkViewer = new Viewer(deps.cluster, deps.clock)
+    this.#linkViewer = new Viewer(deps.cluster, deps.clock, () => scopeOfKey(this.#ownKey))
     this.#keys = new KeySessions(deps)
   }
 
@@ -89,16 +92,16 @@ export class DashboardSessions {
   /** The result only decides which buttons are shown. The cluster authorises each change. */
   async identityOf({ access, signedIn }: DashboardSession, isPrivate: boolean): Promise<SessionIdentity> {
     const mayOperate = access === 'operate'
-    const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
+    const key = signedIn?.key ?? (await this.#readOwnKey())
     const isConfined = signedIn === undefined && this.#deps.namespace !== undefined
-    const seesOnlyQueues = signedIn?.key.role === 'coordinator'
+    const seesOnlyQueues = scopeOfKey(key) === 'queues'
     const linkName = mayOperate ? 'operator' : 'read-only'
     return {
       name: signedIn ? `${labelOfKey(signedIn.key)} · ${signedIn.key.role}` : linkName,
       mayOperate,
       mayDrain: mayOperate && !isConfined && (key === undefined || key.reach === 'cluster'),
       mayOpenTerminal: mayOperate && isPrivate && !seesOnlyQueues,
-      mayReadJobs: key === undefined ? mayOperate : key.role !== 'viewer',
+      mayReadJobs: (signedIn !== undefined || mayOperate) && key?.role !== 'viewer',
       seesOnlyQueues,
     }
   }
@@ -132,9 +135,9 @@ export class DashboardSessions {
     return this.#keys.stop()
   }
 
-  /** The server itself may run with an access key. Undefined if it does not, or no manager responds. */
-  #ownKey(): Promise<AccessKey | undefined> {
-    return this.#deps.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
+  async #readOwnKey(): Promise<AccessKey | undefined> {
+    this.#ownKey ??= await this.#deps.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
+    return this.#ownKey
   }
 }
 

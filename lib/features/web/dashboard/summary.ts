@@ -32,6 +32,13 @@ export function nodeTone({ state, hasDriverTrouble }: NodeRow): StatusTone {
   return state === 'down' ? 'bad' : 'warn'
 }
 
+/** The best task of each replica that should run. A replica has two while its task is being replaced. */
+export function replicasOf(tasks: readonly DashboardTaskRow[]): DashboardTaskRow[] {
+  const wanted = tasks.filter(({ tone }) => tone !== 'off')
+  const slots = groupBy(wanted, ({ service, slot }) => `${service} ${slot}`)
+  return Array.from(slots.values(), (slot) => slot.reduce((a, b) => (compareTones(a.tone, b.tone) >= 0 ? a : b)))
+}
+
 export function tilesOf(tasks: readonly DashboardTaskRow[]): TaskTile[] {
   const groups = groupBy(tasks, (task) => (tasks.length > singleTilesMax ? `${task.service} ${task.state}` : task.id))
   return [...groups.values()]

@@ -10,11 +10,11 @@ import type { TablePatch } from './protocol.js'
 export class Viewer {
   readonly cluster: Cluster
   readonly #clock: Clock
-  readonly #scope: FeedScope
+  readonly #scope: () => FeedScope
   #feed: DashboardFeed | undefined
   #pages = 0
 
-  constructor(cluster: Cluster, clock: Clock, scope: FeedScope = 'all') {
+  constructor(cluster: Cluster, clock: Clock, scope: () => FeedScope) {
     this.#scope = scope
     this.cluster = cluster
     this.#clock = clock
@@ -24,7 +24,7 @@ export class Viewer {
   async *patches(signal: AbortSignal): AsyncGenerator<TablePatch> {
     const feed = this.#feed ?? new DashboardFeed(this.cluster, this.#clock)
     this.#feed = feed
-    if (this.#pages++ === 0) feed.start(this.#scope)
+    if (this.#pages++ === 0) feed.start(this.#scope())
     try {
       yield* feed.tables.patches(signal)
     } finally {

@@ -10,7 +10,7 @@ import { LinkKeyAuth, linkLifetimeMs } from '../../../../lib/features/web/dashbo
 import type { NodeRow } from '../../../../lib/features/web/dashboard/protocol.js'
 import { jobRow } from '../../../../lib/features/web/dashboard/queue-rows.js'
 import { eventRow, problemRows, serviceRow, taskRows } from '../../../../lib/features/web/dashboard/rows.js'
-import { sortedNodes, sortedServices, tilesOf } from '../../../../lib/features/web/dashboard/summary.js'
+import { replicasOf, sortedNodes, sortedServices, tilesOf } from '../../../../lib/features/web/dashboard/summary.js'
 import { DashboardTables } from '../../../../lib/features/web/dashboard/tables.js'
 import { isOwnOrigin, isPrivate } from '../../../../lib/features/web/dashboard/transport.js'
 import type { ProblemList, QueueJobSummary, Service, Task } from '../../../../lib/index.js'
@@ -27,6 +27,14 @@ function rowsOf(tasks: readonly Partial<Task>[], wallMs = 0) {
     wallMs,
   )
 }
+
+t.test('a replica counts once while its task is being replaced', async (t) => {
+  const tasks = [{ observed: 'pending' }, { away: true }, { slot: 2, observed: 'starting' }, { slot: 2 }] as const
+  t.strictSame(
+    replicasOf(rowsOf(tasks)).map(({ state }) => state),
+    ['pending', 'running'],
+  )
+})
 
 t.test('reasons lose their terminal codes, and the marks that reorder text', async (t) => {
   const why = '\x1b[31mno\x1b[0m \u202edatabase'

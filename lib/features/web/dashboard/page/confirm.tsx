@@ -109,16 +109,28 @@ export function Confirm({ action, name, onClose, onLeave }: PendingAction & { on
   const [isSending, setSending] = useState(false)
   const [rejection, setRejection] = useState('')
   const [refusals, setRefusals] = useState(0)
+  const { isOld } = useDashboard()
   const planPath = isPlanned(action) ? planPathOf(action) : undefined
-  // The plan is read again after a refusal, because it may have become stale.
-  const plan = useRead(isPlanned(action) ? planNames[action.verb] : 'drain', planPath, { revision: String(refusals) })
-  const [lines, more] = useShowMore(plan.answer?.lines ?? [], 8, ({ tone }) => action.verb !== 'drain' && tone !== 'busy')
-  const lacksPlan = planPath !== undefined && plan.answer === undefined
+  // The plan is read again after a refusal or an outage, because it may have become stale.
+  const plan = useRead(isPlanned(action) ? planNames[action.verb] : 'drain', planPath, { revision: `${refusals} ${isOld}` })
+  const [lines, more] = useShowMore(
+    `plan ${name}`,
+    plan.answer?.lines ?? [],
+    8,
+    ({ tone }) => action.verb !== 'drain' && tone !== 'busy',
+  )
+  const lacksPlan = planPath !== undefined && (plan.answer === undefined || plan.fault !== undefined)
   const [label, effect] = labels[action.verb]
   useLayoutEffect(() => {
     dialog.current?.showModal()
     count.current?.select()
+    // Back and Forward leave the page that the dialog is about.
+    const close = (): void => dialog.current?.close()
+    addEventListener('popstate', close)
+    return () => removeEventListener('popstate', close)
   }, [])
+  const outage = isOld && !isSending && 'Nothing can be changed while the page is out of date.'
+  const alert = rejection || outage || plan.fault
   const submit = (event: Event): void => {
     event.preventDefault()
     if (pendingRequest.current) return
@@ -152,8 +164,8 @@ export function Confirm({ action, name, onClose, onLeave }: PendingAction & { on
         <h3>{action.verb === 'run' ? `Run ${name} now` : `${label} ${name}`}?</h3>
         <p class="muted">{effect}</p>
         {action.verb === 'scale' && (
-          <label>
-            Replicas{' '}
+          <label class="row">
+            Replicas
             <input ref={count} type="number" min="0" required readOnly={isSending} defaultValue={String(action.replicas)} />
           </label>
         )}
@@ -173,16 +185,16 @@ export function Confirm({ action, name, onClose, onLeave }: PendingAction & { on
             The change was sent and cannot be cancelled. Waiting for the response…
           </p>
         )}
-        {(rejection || plan.fault) && (
+        {alert && (
           <p role="alert" class="notice bad">
-            {rejection || plan.fault}
+            {alert}
           </p>
         )}
         <div class="row">
           <button type="button" class="end" onClick={() => dialog.current?.close()}>
             {isSending || rejection || action.verb === 'cancelJob' ? 'Close' : 'Cancel'}
           </button>
-          <button type="submit" class="primary" disabled={isSending || lacksPlan}>
+          <button type="submit" class="primary" disabled={isSending || lacksPlan || isOld}>
             {label}
           </button>
         </div>

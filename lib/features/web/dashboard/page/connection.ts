@@ -25,6 +25,13 @@ const rejectedMs = 5_000
 const batchMs = 50
 
 class RejectedError extends Error {}
+/** The request may have arrived all the same. */
+class NoResponseError extends Error {}
+
+/** `fetch` and its streams fail with a TypeError, which each browser words differently. */
+function explainNetworkError(error: unknown): never {
+  throw error instanceof TypeError ? new NoResponseError('the dashboard’s server is not responding') : error
+}
 
 /** Each tab keeps its own session. A new tab continues the most recent one. */
 export function sessionToken(): string {
@@ -49,8 +56,9 @@ export async function signOut(): Promise<void> {
 
 export async function sendAction(action: DashboardAction): Promise<void> {
   await request('action', { method: 'POST', body: JSON.stringify(action) }).catch((error: unknown) => {
-    // `fetch` rejects with a TypeError, whether or not the request has arrived.
-    throw error instanceof TypeError ? new Error('The server did not respond. The change may still have taken effect.') : error
+    throw error instanceof NoResponseError
+      ? new Error('The server did not respond. The change may still have taken effect.')
+      : error
   })
 }
 
@@ -108,7 +116,10 @@ export async function readStream<T>(
   reader.opened?.()
   for (let rest = ''; ;) {
     const silence = setTimeout(() => unresponsive.abort(new Error('the connection is unresponsive')), 3 * heartbeatMs)
-    const { value } = await chunks.read().finally(() => clearTimeout(silence))
+    const { value } = await chunks
+      .read()
+      .catch(explainNetworkError)
+      .finally(() => clearTimeout(silence))
     signal.throwIfAborted()
     if (value === undefined) return
     const lines = value.split('\n')
@@ -129,7 +140,9 @@ async function request(path: string, init: RequestInit, secret = sessionToken())
     ? { [pageHeader]: '1', 'content-type': 'application/json' }
     : { authorization: `Bearer ${secret}` }
   // An app's login page would come with status 200, and pass for the success of an action.
-  const response = await fetch(`api/${path}`, { ...init, headers, redirect: isMounted ? 'manual' : 'follow' })
+  const response = await fetch(`api/${path}`, { ...init, headers, redirect: isMounted ? 'manual' : 'follow' }).catch(
+    explainNetworkError,
+  )
   if (response.type === 'opaqueredirect') throw new UnauthorizedError('Your login has ended.')
   if (response.ok) return response
   // A proxy in front of the server responds with a page of its own.

@@ -28,6 +28,8 @@ export interface DashboardState {
   readonly identity: SessionIdentity
   /** The tables may be out of date, and the cluster would accept no change. */
   readonly isOld: boolean
+  /** A manager responds, even if it knows no leader. */
+  readonly isStatusCurrent: boolean
   readonly leader: string | undefined
   /** Services and nodes are sorted with the unhealthy ones first. */
   readonly services: readonly ServiceRow[]

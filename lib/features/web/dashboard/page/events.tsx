@@ -1,17 +1,26 @@
 /** The dashboard's events, newest first: as a page with a filter, and as a panel on other pages. */
-import { useMemo, useState } from 'preact/hooks'
-import { type EventFilter, type EventGroup, filterEvents, groupEvents, subjectOf } from '../event-groups.js'
-import { crashMessageOf, sentenceOf, toneOfEvent } from '../event-text.js'
+import { useMemo } from 'preact/hooks'
+import {
+  type EventFilter,
+  type EventGroup,
+  filterEvents,
+  groupEvents,
+  messageOfGroup,
+  sentenceOfGroup,
+  subjectOf,
+} from '../event-groups.js'
+import { crashMessageOf, type EventSentence, sentenceOf, toneOfEvent } from '../event-text.js'
 import type { EventRow } from '../protocol.js'
 import { hrefOf, useQuery } from './address.js'
 import { useDashboard } from './dashboard-state.js'
 import { FilterInput, Panel, Time, Title, useShowMore } from './parts.js'
+import { useDisclosure } from './place.js'
 
 export function EventsPage({ query }: { query: string }) {
   const { events } = useDashboard()
   const [filter, change] = useQuery<EventFilter>(query)
   const groups = useMemo(() => groupEvents(filterEvents(events, filter)), [events, filter])
-  const [displayed, more] = useShowMore(groups, 50)
+  const [displayed, more] = useShowMore('events', groups, 50)
   const kinds = new Set([...events.map(({ kind }) => kind), ...(filter.kind ? [filter.kind] : [])])
   return (
     <section class="panel stack" aria-label="Events">
@@ -62,36 +71,41 @@ function EventList({ groups, none, isBrief = false }: { groups: readonly EventGr
   if (groups.length === 0) return <p class="muted">{none}</p>
   return (
     <ul class={isBrief ? 'events brief' : 'events'}>
-      {groups.map(({ key, events: group }) => {
-        const [event] = group
-        const message = crashMessageOf(event.lines)
-        return (
-          <li key={key} class={toneOfEvent(event)}>
-            <Time atMs={event.atMs} />
-            <div>
-              <p title={isBrief ? sentenceOf(event).join('') : undefined}>
-                {group.length > 1 && <span class="badge">{group.length}×</span>} <Sentence event={event} />
-              </p>
-              {!isBrief && message && <code class="message">{message}</code>}
-              {!isBrief && event.lines.some((line) => line !== message && line !== '') && (
-                <details>
-                  <summary>Last output</summary>
-                  <pre>{event.lines.join('\n')}</pre>
-                </details>
-              )}
-              {!isBrief && group.length > 1 && <Repeats group={group} />}
-            </div>
-          </li>
-        )
-      })}
+      {groups.map((group) => (
+        <Group key={group.key} group={group} isBrief={isBrief} />
+      ))}
     </ul>
   )
 }
 
+function Group({ group, isBrief }: { group: EventGroup; isBrief: boolean }) {
+  const { key, events } = group
+  const [event] = events
+  const [sentence, message] = [sentenceOfGroup(events), messageOfGroup(events)]
+  const output = useDisclosure(`output ${key}`)
+  return (
+    <li class={toneOfEvent(event)}>
+      <Time atMs={event.atMs} />
+      <div>
+        <p title={isBrief ? sentence.join('') : undefined}>
+          {events.length > 1 && <span class="badge">{events.length}×</span>} <Sentence event={event} sentence={sentence} />
+        </p>
+        {!isBrief && message && <code class="message">{message}</code>}
+        {!isBrief && event.lines.some((line) => line !== crashMessageOf(event.lines) && line !== '') && (
+          <details {...output}>
+            <summary>Last output</summary>
+            <pre>{event.lines.join('\n')}</pre>
+          </details>
+        )}
+        {!isBrief && events.length > 1 && <Repeats group={group} />}
+      </div>
+    </li>
+  )
+}
+
 /** The name is a link while its service or node exists. */
-function Sentence({ event }: { event: EventRow }) {
+function Sentence({ event, sentence: [before, name, after] }: { event: EventRow; sentence: EventSentence }) {
   const state = useDashboard()
-  const [before, name, after] = sentenceOf(event)
   const subject = subjectOf(event)
   const exists = subject && state[subject.kind].some((row) => row.name === subject.name)
   return (
@@ -103,13 +117,13 @@ function Sentence({ event }: { event: EventRow }) {
   )
 }
 
-function Repeats({ group }: { group: readonly EventRow[] }) {
-  const [isOpen, setOpen] = useState(false)
-  const [displayed, more] = useShowMore(isOpen ? group : [], 10)
+function Repeats({ group: { key, events } }: { group: EventGroup }) {
+  const repeats = useDisclosure(`repeats ${key}`)
+  const [displayed, more] = useShowMore(`repeats ${key}`, repeats.open ? events : [], 10)
   return (
-    <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+    <details {...repeats}>
       <summary>
-        {group.length} times since <Time atMs={(group.at(-1) as EventRow).atMs} />
+        {events.length} times since <Time atMs={(events.at(-1) as EventRow).atMs} />
       </summary>
       {displayed.map((event) => (
         <p key={event.id} class="muted">

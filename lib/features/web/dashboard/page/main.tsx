@@ -12,6 +12,7 @@ import './logs/colours.css'
 import './queues/queues.css'
 import { render } from 'preact'
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
+import { freshnessOf } from '../freshness.js'
 import type { SessionIdentity } from '../protocol.js'
 import { sortedNodes, sortedServices } from '../summary.js'
 import { type Address, useAddress } from './address.js'
@@ -24,14 +25,15 @@ import { LogPage } from './logs/logs.js'
 import { Breadcrumbs, NotFound, Sections } from './navigation.js'
 import { NodePage } from './node-page.js'
 import { Overview } from './overview.js'
-import { Badge } from './parts.js'
 import { Problems } from './problems.js'
 import { QueuePage } from './queues/queue-page.js'
 import { ServicePage } from './service-page.js'
 import { SignIn } from './sign-in.js'
 import { StackPage } from './stack-page.js'
 import { TerminalPage } from './terminal-page.js'
-import { type ClusterState, useCluster } from './use-cluster.js'
+import { useCluster } from './use-cluster.js'
+
+const freshnessTones = { live: 'ok', connecting: 'off', 'out of date': 'bad' } as const
 
 function Dashboard({ identity }: { identity: SessionIdentity }) {
   const cluster = useCluster()
@@ -43,14 +45,17 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
     setActions(actions + 1)
   }
   const [outcomes, awaitOutcome] = useOutcomes()
-  const { lost, problems, tasks = [], events = [], status: [status] = [] } = cluster
+  const { lost, isCatchingUp, faults = [], tasks = [], events = [], status: [status] = [] } = cluster
+  // The cluster marks the problems that it cannot confirm, but not on a page that it cannot reach.
+  const problems = useMemo(() => cluster.problems?.map((row) => (lost ? { ...row, isOld: true } : row)), [cluster.problems, lost])
   useLayoutEffect(() => {
     if (lost instanceof UnauthorizedError) void start(lost.message)
   }, [lost])
-  const stale = whyStale(cluster)
+  const { state, why, isStatusCurrent } = freshnessOf({ isLost: lost !== undefined, isCatchingUp, faults, status })
   const dashboardState: DashboardState = {
     identity,
-    isOld: stale !== undefined || cluster.isPaused === true,
+    isOld: state !== 'live',
+    isStatusCurrent,
     leader: status?.leader,
     services: useMemo(() => sortedServices(cluster.services ?? [], problems ?? []), [cluster.services, problems]),
     nodes: useMemo(() => sortedNodes(cluster.nodes ?? [], problems ?? []), [cluster.nodes, problems]),
@@ -60,6 +65,8 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
     ...{ tasks, events, problems, propose },
   }
   const count = problems?.filter(({ tone }) => tone !== 'off').length ?? 0
+  const worst = (['bad', 'warn'] as const).find((each) => problems?.some(({ tone, isOld }) => tone === each && !isOld)) ?? 'off'
+  const hasTables = cluster.nodes && cluster.services && cluster.tasks
   return (
     <DashboardContext.Provider value={dashboardState}>
       <header class="row">
@@ -67,9 +74,9 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
           <a href="#/">skein</a>
         </h1>
         <Sections address={address} />
-        <span class="end">{stale ? <Badge tone="bad">out of date</Badge> : <Badge tone="ok">live</Badge>}</span>
+        <span class={`badge end ${freshnessTones[state]}`}>{state}</span>
         {address.kind !== '' && count > 0 && (
-          <a href="#/" class={`badge ${problems?.some(({ tone }) => tone === 'bad') ? 'bad' : 'warn'}`}>
+          <a href="#/" class={`badge ${worst}`}>
             {count} {count === 1 ? 'problem' : 'problems'}
           </a>
         )}
@@ -83,14 +90,14 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
         )}
       </header>
       <Breadcrumbs address={address} cluster={status?.id} />
-      {stale && (
+      {why && (
         <p role="alert" class="notice bad">
-          {stale} {cluster.tasks && 'The page shows the last known state, in grey.'}
+          {why} {(identity.seesOnlyQueues ? cluster.queues : hasTables) && 'The page shows the last known state, in grey.'}
         </p>
       )}
       {outcomes}
-      {cluster.nodes && cluster.services && cluster.tasks ? (
-        <main key={`${address.kind}/${address.name}`} class={dashboardState.isOld ? 'old' : ''}>
+      {hasTables ? (
+        <main key={`${address.kind}/${address.name}`} class={state === 'live' ? '' : isStatusCurrent ? 'old' : 'old cut-off'}>
           {address.kind === '' && !identity.seesOnlyQueues ? <Overview status={status} /> : <Page address={address} />}
         </main>
       ) : (
@@ -132,15 +139,6 @@ function Page({ address }: { address: Address }) {
   return <NotFound address={address} />
 }
 
-/** Why the page may show old data, if it may. */
-function whyStale({ lost, faults = [], status: [status] = [] }: ClusterState): string | undefined {
-  if (lost) return 'The dashboard’s server is not responding. Reconnecting.'
-  const fault = faults.find(({ id }) => id === 'status') ?? faults[0]
-  if (fault?.id !== 'status' && status !== undefined && status.leader === undefined)
-    return status.reachable > status.voters / 2 ? 'No leader: an election is in progress.' : 'No leader.'
-  return fault && `Cannot read the ${fault.id}: ${fault.why}.`
-}
-
 function linkKey(): string | null {
   return isMounted ? null : new URLSearchParams(location.hash.slice(1)).get('key')
 }
@@ -166,7 +164,7 @@ async function start(ended?: string): Promise<void> {
     rejection = (error as Error).message
   }
   const { identity, acceptsKeys } = await fetchSession().catch((error: Error) => {
-    rejection = error instanceof UnauthorizedError ? error.message : `The dashboard’s server is not responding: ${error.message}`
+    rejection = error instanceof UnauthorizedError ? error.message : `Cannot sign in: ${error.message}.`
     return { identity: undefined, acceptsKeys: false }
   })
   const closed = <SignIn refusal={rejection} acceptsKeys={acceptsKeys} onSignedIn={restart} />

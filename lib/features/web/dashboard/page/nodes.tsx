@@ -11,7 +11,7 @@ import { formatAmount, formatByteCount, formatCpu, formatShare } from './format.
 import { Badge, Bar, colourOf, useShowMore } from './parts.js'
 
 export function NodeCards({ nodes }: { nodes: readonly NodeRow[] }) {
-  const [displayed, more] = useShowMore(nodes, 24)
+  const [displayed, more] = useShowMore('nodes', nodes, 24)
   const byNode = groupBy(useDashboard().tasks, ({ node }) => node)
   return (
     <div>
@@ -69,7 +69,7 @@ export function NodeTable({ nodes }: { nodes: readonly NodeRow[] }) {
 }
 
 function Card({ node, tasks }: { node: NodeRow; tasks: readonly DashboardTaskRow[] }) {
-  const [tiles, more] = useShowMore(tilesOf(tasks), 24)
+  const [tiles, more] = useShowMore(`tasks ${node.id}`, tilesOf(tasks), 24)
   return (
     <article class={`node ${node.state === 'ready' ? '' : 'silent'}`} aria-label={node.name}>
       <div class="row">

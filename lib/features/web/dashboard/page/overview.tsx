@@ -5,7 +5,7 @@
 
 import type { ComponentChildren } from 'preact'
 import type { StatusRow, StatusTone } from '../protocol.js'
-import { groupBy } from '../summary.js'
+import { groupBy, replicasOf } from '../summary.js'
 import { hrefOf } from './address.js'
 import { useDashboard } from './dashboard-state.js'
 import { RecentEvents } from './events.js'
@@ -44,8 +44,8 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
 
 /** `mayLose` is the number of further managers that can fail without a loss of quorum. */
 function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
-  const { nodes, tasks, isOld } = useDashboard()
-  const wanted = tasks.filter(({ tone }) => tone !== 'off')
+  const { nodes, tasks, isOld, isStatusCurrent } = useDashboard()
+  const wanted = replicasOf(tasks)
   const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
   const failing = wanted.filter(({ tone, state }) => tone === 'bad' || state === 'restarting').length
   const isOnlyStarting = healthy < wanted.length && wanted.every(({ tone }) => tone === 'ok' || tone === 'busy')
@@ -55,19 +55,23 @@ function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: S
     .join(', ')
   const doubt = why ? `: ${why}` : unknown ? ' if they can reach each other' : ''
   const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum reachable'
-  // Without a leader, the manager that was asked still knows which of the others respond.
-  const isStatusOld = isOld && leader !== undefined
   const ready = nodes.filter(({ state }) => state === 'ready')
   return (
     <div class="figures">
-      <StatCard name="Leader" tone={leader ? 'ok' : 'bad'} value={leader ?? 'none'} note={`term ${term}`} isOld={isStatusOld} />
+      <StatCard
+        name="Leader"
+        tone={leader ? 'ok' : 'bad'}
+        value={leader ?? 'none'}
+        note={`term ${term}`}
+        isOld={!isStatusCurrent}
+      />
       <StatCard
         name="Managers"
         {...share(reachable, voters)}
         {...(why && { tone: 'warn' })}
         {...(reachable <= voters / 2 && { tone: 'bad' })}
         note={quorum}
-        isOld={isStatusOld}
+        isOld={!isStatusCurrent}
       />
       <StatCard name="Nodes" {...share(ready.length, nodes.length)} note="ready" isOld={isOld} />
       <StatCard

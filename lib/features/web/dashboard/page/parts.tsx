@@ -13,6 +13,7 @@ import {
   formatTimeSpan,
   timeOfDay,
 } from './format.js'
+import { useKept } from './place.js'
 
 export function Panel(props: { title: string; tools?: ComponentChildren; children: ComponentChildren }) {
   return (
@@ -46,16 +47,13 @@ export function Title({ kind, name, children }: { kind?: string; name: string; c
   )
 }
 
-/** While it has the focus, the field keeps its own text, because the address follows the keys with a delay. */
 export function FilterInput(props: { placeholder: string; value: string | undefined; onChange: (text: string) => void }) {
   return (
     <input
       type="search"
       aria-label="Filter"
       placeholder={props.placeholder}
-      ref={(input) => {
-        if (input && input !== document.activeElement) input.value = props.value ?? ''
-      }}
+      value={props.value ?? ''}
       onInput={({ currentTarget }) => props.onChange(currentTarget.value)}
     />
   )
@@ -105,8 +103,9 @@ export function linksOf(urls: readonly string[] = []) {
   )
 }
 
-export function Changes({ changes }: { changes: readonly string[] }) {
-  const [displayed, more] = useShowMore(changes, 8)
+/** @param of The number of a version or a release. */
+export function Changes({ of, changes }: { of: number; changes: readonly string[] }) {
+  const [displayed, more] = useShowMore(`changes ${of}`, changes, 8)
   return (
     <div class="changes">
       {displayed.map((text) => (
@@ -158,14 +157,16 @@ export function metricCells(all: readonly (DashboardMetrics | undefined)[]) {
 
 /**
  * Returns the first items, and a button for more. Every list is drawn this way, so the page's size is bounded.
+ * @param key Names the list within its page.
  * @param isKept Chooses items that stay even when others push them past the limit.
  */
 export function useShowMore<T>(
+  key: string,
   items: readonly T[],
   count: number,
   isKept?: (item: T) => boolean,
 ): [readonly T[], ComponentChildren] {
-  const [limit, setLimit] = useState(count)
+  const [limit, setLimit] = useKept(`more ${key}`, count)
   const displayed = items.filter((item, at) => at < limit || isKept?.(item))
   const more = items.length > displayed.length && (
     <button type="button" class="more" onClick={() => setLimit(limit * 3)}>

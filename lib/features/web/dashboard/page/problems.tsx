@@ -1,11 +1,11 @@
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
 import { splitAdvice } from '../advice.js'
 import type { ProblemRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { useDashboard } from './dashboard-state.js'
 import { LastLines } from './logs/logs.js'
 import { Age, Panel, useShowMore } from './parts.js'
+import { kept, useDisclosure } from './place.js'
 
 /**
  * The dashboard's list of built-in alerts, from `cluster.problems()`.
@@ -15,11 +15,11 @@ import { Age, Panel, useShowMore } from './parts.js'
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
   const { problems, services, nodes, queues, isOld } = useDashboard()
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
-  const [toggled, setToggled] = useState<ReadonlyMap<string, boolean>>(new Map())
   const [displayed, more] = useShowMore(
+    'problems',
     chosen.sort((a, b) => a.rank - b.rank),
     3,
-    ({ id }) => toggled.get(id) === true,
+    ({ id }) => kept(`problem ${id}`) === true,
   )
   const linkTo = (id: string | undefined) => {
     if (id === here) return undefined
@@ -47,13 +47,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
     <div class="problems">
       <Panel title={chosen.every(({ tone }) => tone === 'off') ? 'Notes' : 'Needs attention'}>
         {displayed.map((problem) => (
-          <Problem
-            key={problem.id}
-            problem={problem}
-            isOpen={toggled.get(problem.id) ?? here !== undefined}
-            onToggle={(isOpen) => setToggled((was) => new Map(was).set(problem.id, isOpen))}
-            link={linkTo(problem.subject)}
-          />
+          <Problem key={problem.id} problem={problem} isOpenAtFirst={here !== undefined} link={linkTo(problem.subject)} />
         ))}
         {more}
       </Panel>
@@ -63,20 +57,16 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
 
 interface ProblemProps {
   readonly problem: ProblemRow
-  readonly isOpen: boolean
-  readonly onToggle: (isOpen: boolean) => void
+  readonly isOpenAtFirst: boolean
   readonly link: ComponentChildren
 }
 
 /** One line, which expands. A crashed task's log is read only then. */
-function Problem({ problem, isOpen, onToggle, link }: ProblemProps) {
-  const { tone, title, detail, remedy, sinceMs, isOld, about, crash, unknown } = problem
+function Problem({ problem, isOpenAtFirst, link }: ProblemProps) {
+  const { id, tone, title, detail, remedy, sinceMs, isOld, crash, unknown } = problem
+  const { open: isOpen, onToggle } = useDisclosure(`problem ${id}`, isOpenAtFirst)
   return (
-    <details
-      class={`problem ${isOld ? 'off' : tone}`}
-      open={isOpen}
-      onToggle={({ currentTarget }) => onToggle(currentTarget.open)}
-    >
+    <details class={`problem ${isOld ? 'off' : tone}`} open={isOpen} onToggle={onToggle}>
       <summary>
         <span class="headline">
           <b>{title}</b> {!isOpen && detail}
@@ -94,7 +84,7 @@ function Problem({ problem, isOpen, onToggle, link }: ProblemProps) {
           <small>{splitAdvice(remedy).map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}</small>
           <div class="row">
             {link}
-            <LogLinks about={about} crash={crash} sinceMs={sinceMs} />
+            <LogLinks problem={problem} />
           </div>
         </div>
       )}
@@ -103,19 +93,13 @@ function Problem({ problem, isOpen, onToggle, link }: ProblemProps) {
 }
 
 /** Links to the logs of the task that crashed, and to those of each affected service at the time when the problem began. */
-function LogLinks({
-  about,
-  crash,
-  sinceMs,
-}: {
-  about: readonly string[]
-  crash: string | undefined
-  sinceMs: number | undefined
-}) {
+function LogLinks({ problem }: { problem: ProblemRow }) {
+  const { about, crash, sinceMs } = problem
   const { services } = useDashboard()
   // `crash` is the id of a task, in the form `SERVICE.REPLICA.ATTEMPT`.
   const [crashed, slot, attempt] = crash?.split('.') ?? []
   const [displayed, more] = useShowMore(
+    `logs ${problem.id}`,
     services.filter(({ id }) => id === crashed || about.includes(id)),
     4,
   )

@@ -20,7 +20,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
   const { id, name, stack, mode, policy, targets, rollout, runs, why, labels } = service
   // Fetch the details again when the service changes, and when the page's data becomes stale (`isOld`) or current again.
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
-  const [spec, moreOfSpec] = useShowMore(answer?.spec ?? [], 300)
+  const [spec, moreOfSpec] = useShowMore('spec', answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
   // The target of the rollback button: an earlier version that has not failed, and differs from the current one.
   const previous = answer?.versions.find(({ state, tone, isRestorable }) => state !== 'current' && tone !== 'bad' && isRestorable)
@@ -101,7 +101,8 @@ function Versions({ service: { id, name, isJob }, versions }: { service: Service
               )}
             </div>
             {versions.length === 1 && <small>No earlier version is kept.</small>}
-            {changes && (changes.length > 0 ? <Changes changes={changes} /> : <small>Restarted with the same spec.</small>)}
+            {changes &&
+              (changes.length > 0 ? <Changes of={version} changes={changes} /> : <small>Restarted with the same spec.</small>)}
           </li>
         ))}
       </ul>

@@ -13,7 +13,7 @@ type Row = ServiceRow | [ServiceRow, ...ServiceRow[]]
 /** @param count The number of rows before "Show more". */
 export function ServiceTable({ rows, count, showsStacks }: { rows: readonly Row[]; count: number; showsStacks?: boolean }) {
   const { usage, identity } = useDashboard()
-  const [displayed, more] = useShowMore(rows, count)
+  const [displayed, more] = useShowMore('services', rows, count)
   const usageOf = (row: Row): DashboardMetrics | undefined =>
     Array.isArray(row) ? stackUsage(row.flatMap(({ id }) => usage.get(id) ?? [])) : usage.get(row.id)
   const { heads, cellsOf } = metricCells(displayed.map(usageOf))

@@ -69,7 +69,7 @@ export function StackPage({ name, services }: { name: string; services: readonly
                     </span>
                   )}
                 </div>
-                <Changes changes={changes} />
+                <Changes of={number} changes={changes} />
               </li>
             ))}
           </ul>

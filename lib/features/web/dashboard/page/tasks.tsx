@@ -13,6 +13,7 @@ const usageEveryMs = 5_000
 export function Tasks({ tasks, of }: { tasks: readonly DashboardTaskRow[]; of?: { kind: 'service' | 'node'; id: string } }) {
   const { nodes, services, identity, isOld } = useDashboard()
   const [displayed, more] = useShowMore(
+    'tasks',
     [...tasks].sort((a, b) => compareTones(a.tone, b.tone) || compareNames(a.serviceName, b.serviceName) || a.slot - b.slot),
     10,
   )

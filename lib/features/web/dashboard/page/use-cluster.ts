@@ -9,26 +9,26 @@ import { fetchApi, subscribe } from './connection.js'
 /** A table is absent until its first rows arrive. `lost` is set while the server is out of reach. */
 export type ClusterState = { readonly [Name in keyof DashboardRows]?: readonly DashboardRows[Name][] } & {
   readonly lost?: Error | undefined
-  /** The tab was hidden, and has not caught up yet. */
-  readonly isPaused?: boolean
+  /** The tables have not arrived since the page was opened, hidden or cut off. */
+  readonly isCatchingUp: boolean
 }
 
 export function useCluster(): ClusterState {
-  const [state, setState] = useState<ClusterState>({})
+  const [state, setState] = useState<ClusterState>({ isCatchingUp: true })
   useEffect(() => {
     const tables = new Map<string, Map<string, object>>()
     return subscribe<TablePatch>('state', {
       opened: () => tables.clear(),
-      lost: (lost) => setState((was) => ({ ...was, lost })),
-      paused: () => setState((was) => ({ ...was, isPaused: true })),
+      lost: (lost) => setState((was) => ({ ...was, lost, isCatchingUp: true })),
+      paused: () => setState((was) => ({ ...was, isCatchingUp: true })),
       received(patches) {
         for (const { table, set, removed } of patches) {
           const rows = tables.get(table) ?? new Map<string, object>()
           tables.set(table, rows)
           for (const row of set) rows.set(row.id, row)
           for (const id of removed) rows.delete(id)
-          const isCurrent = ['nodes', 'services', 'tasks'].every((name) => tables.has(name))
-          setState((was) => ({ ...was, lost: undefined, ...(isCurrent && { isPaused: false }), [table]: [...rows.values()] }))
+          const isCurrent = ['status', 'nodes', 'services', 'tasks'].every((name) => tables.has(name))
+          setState((was) => ({ ...was, lost: undefined, ...(isCurrent && { isCatchingUp: false }), [table]: [...rows.values()] }))
         }
       },
     })
@@ -54,7 +54,8 @@ export function useRead<Name extends keyof ReadResponses>(
       try {
         if (everyMs === undefined || !document.hidden) setState({ answer: await fetchApi(name, path, stop.signal) })
       } catch (error) {
-        if (!stop.signal.aborted) setState((was) => ({ ...was, fault: (error as Error).message }))
+        if (!stop.signal.aborted)
+          setState((was) => ({ ...was, fault: `Cannot be read: ${(error as Error).message.replace(/\.$/, '')}.` }))
       }
       if (everyMs !== undefined && !stop.signal.aborted) timer = setTimeout(() => void read(), everyMs)
     }

@@ -8,7 +8,7 @@ const volumesEveryMs = 30_000
 
 export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
   const { answer = [] } = useRead('volumes', 'all', { everyMs: volumesEveryMs })
-  const [displayed, more] = useShowMore(answer.filter(where), 10)
+  const [displayed, more] = useShowMore('volumes', answer.filter(where), 10)
   if (displayed.length === 0) return null
   return (
     <Panel title="Volumes">

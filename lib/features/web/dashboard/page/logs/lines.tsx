@@ -10,6 +10,15 @@ import type { LogRow } from '../../protocol.js'
 import { Line, type LineContext } from './line.js'
 import type { LogReader } from './reader.js'
 
+interface LinesProps {
+  readonly reader: LogReader
+  readonly context: LineContext
+  readonly redraw: () => void
+  /** Called when the reader's bookmark may have changed. */
+  readonly onMove: () => void
+  readonly children?: ComponentChildren
+}
+
 /** Enough for several screens. More rows would slow down rendering when logs arrive quickly. */
 const drawnRows = 500
 
@@ -17,11 +26,10 @@ const drawnRows = 500
  * `reader.reading` is the row that is kept in place. While it is undefined, the list follows the end of the log. `earlierMs` and
  * `laterMs` are set if there are more lines to load on that side.
  */
-export function Lines(props: { reader: LogReader; context: LineContext; redraw: () => void; children?: ComponentChildren }) {
-  const { reader, context, redraw, children } = props
+export function Lines({ reader, context, redraw, onMove, children }: LinesProps) {
   const box = useRef<HTMLDivElement>(null)
-  /** The row being read, its offset in the viewport, and the last scroll position that was handled. */
-  const scrollAnchor = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
+  /** The last scroll position that was handled. */
+  const handledTop = useRef(0)
   const { rows, earlierMs, laterMs } = reader.logWindow
   const elements = () => [...box.current!.querySelectorAll<HTMLElement>('.line')]
   const at = indexOf(rows, reader.reading)
@@ -35,13 +43,14 @@ export function Lines(props: { reader: LogReader; context: LineContext; redraw: 
     const [{ scrollTop: top }, all] = [box.current!, elements()]
     const index = all.findIndex(({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > top)
     reader.reading = drawn[index]
-    scrollAnchor.current = { row: reader.reading, offset: (all[index]?.offsetTop ?? 0) - top, top }
+    reader.offset = (all[index]?.offsetTop ?? 0) - top
+    handledTop.current = top
     redraw()
   }
   const noteScroll = (): void => {
     if (box.current === null) return // the report came after the page was left
     const { scrollTop, scrollHeight, clientHeight } = box.current
-    if (Math.abs(scrollTop - scrollAnchor.current.top) < 1) return
+    if (Math.abs(scrollTop - handledTop.current) < 1) return
     anchorTopRow()
     const below = scrollHeight - scrollTop - clientHeight
     if (hasFirst && scrollTop < 2 * clientHeight) reader.load('earlier')
@@ -49,15 +58,16 @@ export function Lines(props: { reader: LogReader; context: LineContext; redraw: 
     if (hasLast && below < 4 && laterMs === undefined) reader.reading = undefined
   }
   // The browser reports a scroll only with its next frame. New lines must not undo the scroll meanwhile.
-  const unreported = box.current ? box.current.scrollTop - scrollAnchor.current.top : 0
+  const unreported = box.current ? box.current.scrollTop - handledTop.current : 0
   useLayoutEffect(() => {
     const view = box.current!
     const element = reader.reading && elements()[drawn.indexOf(rows[at] as LogRow)]
-    const offset = scrollAnchor.current.row === reader.reading ? scrollAnchor.current.offset : view.clientHeight / 3
+    const offset = reader.offset ?? view.clientHeight / 3
     const top = Math.max(0, Math.min(view.scrollHeight - view.clientHeight, element ? element.offsetTop - offset : Infinity))
     // Setting the position would end a smooth scroll.
     if (Math.abs(view.scrollTop - top - unreported) >= 1) view.scrollTop = top + unreported
-    scrollAnchor.current.top = view.scrollTop - unreported
+    handledTop.current = view.scrollTop - unreported
+    if (reader.isReady) onMove()
   })
 
   const edge = (side: 'earlier' | 'later') => (

@@ -8,9 +8,10 @@ import type { LogRow, ServiceRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { useDashboard } from '../dashboard-state.js'
 import { ErrorNotice, Panel, Title } from '../parts.js'
+import { keepSoon, kept, replaceAddress, useKept } from '../place.js'
 import type { LineContext } from './line.js'
 import { Lines } from './lines.js'
-import { invalidTimeWarnings, LogReader, type LogSearch, readPage } from './reader.js'
+import { invalidTimeWarnings, type LogBookmark, LogReader, type LogSearch, readPage } from './reader.js'
 import { Search } from './search.js'
 
 interface Subject {
@@ -39,7 +40,7 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
       <Search
         search={search}
         tasks={Array.from(tasks, (task) => [task, `Task ${task.replace('.', ', attempt ')}`])}
-        onSearch={(next) => location.replace(log.context.hrefOf(next))}
+        onSearch={(next) => replaceAddress(log.context.hrefOf(next))}
       />
       <Log {...log} />
     </div>
@@ -47,7 +48,7 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
 }
 
 export function LogPanel({ service }: { service: ServiceRow }) {
-  const [query, setQuery] = useState('')
+  const [query, setQuery] = useKept('log search', '')
   const log = useLog({ kind: 'logs', name: service.name, services: [service] }, query)
   return (
     <Panel title="Logs" tools={<a href={log.context.hrefOf(log.context.search)}>Fill the window</a>}>
@@ -61,6 +62,7 @@ export function LogPanel({ service }: { service: ServiceRow }) {
 
 function useLog({ kind, name, services }: Subject, query: string) {
   const [, setDrawn] = useState({})
+  const { nodes, isOld } = useDashboard()
   const ids = services.map(({ id }) => id).sort()
   const log = useMemo(() => {
     const search: LogSearch = Object.fromEntries(new URLSearchParams(query))
@@ -69,9 +71,14 @@ function useLog({ kind, name, services }: Subject, query: string) {
     const context: LineContext = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
     const redraw = (): void => setDrawn({})
     const nameChars = Math.min(24, 2 + Math.max(...Array.from(names.values(), ({ length }) => length)))
-    return { reader: new LogReader(ids, search, redraw), context, redraw, name, nameChars }
+    const left = kept<{ query: string; bookmark: LogBookmark | undefined }>('log')
+    const reader = new LogReader(ids, search, redraw, left?.query === query ? left.bookmark : undefined)
+    return { reader, context, redraw, name, nameChars, onMove: () => keepSoon('log', { query, bookmark: reader.bookmark }) }
   }, [ids.join(), query])
   useEffect(() => log.reader.start(), [log])
+  useEffect(() => {
+    if (!isOld) log.reader.noteReadyNodes(nodes.filter(({ state }) => state === 'ready').map(({ name }) => name))
+  }, [log, nodes, isOld])
   return log
 }
 
@@ -121,6 +128,7 @@ const lastLines = 300
 /** What a task wrote before it ended. In a crash loop, the lines stay until those of the next attempt have arrived. */
 export function LastLines({ task }: { task: string }) {
   const [text, setText] = useState('Loading recent logs…')
+  const { isOld } = useDashboard()
   useEffect(() => {
     const stop = new AbortController()
     readPage(`logs/${task}?lines=${lastLines}`, stop.signal).then(
@@ -130,7 +138,7 @@ export function LastLines({ task }: { task: string }) {
       (error: Error) => stop.signal.aborted || setText(`The last lines cannot be read: ${error.message}`),
     )
     return () => stop.abort()
-  }, [task])
+  }, [task, isOld])
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the lines
     <div class="log last-lines" tabIndex={0}>

@@ -22,6 +22,13 @@ export interface LogSearch {
   readonly line?: string
 }
 
+/** The line that the user is reading, by its time and hash, and its distance from the top of the box. */
+export interface LogBookmark {
+  readonly atMs: number
+  readonly line: string | undefined
+  readonly offset: number | undefined
+}
+
 export const logPeriods = new Map([
   ['5m', { label: 'Last 5 minutes', ms: 300_000 }],
   ['1h', { label: 'Last hour', ms: 3_600_000 }],
@@ -33,6 +40,7 @@ type Query = Parameters<typeof queryOf>[0]
 
 /** A search costs every node some work, so one that has failed is not repeated at once. */
 const retryMs = 3_000
+const rereadMaxMs = 60_000
 const noticesMax = 20
 /** A download is put together in the browser's memory. */
 const downloadBytesMax = 256 * 1024 * 1024
@@ -52,6 +60,8 @@ export class LogReader {
   logWindow: LogWindow
   /** The row that is kept in place on the screen. If undefined, the view follows the end of the log. */
   reading: LogRow | undefined
+  /** The distance of `reading` from the top of the box, in pixels, once the user has scrolled. */
+  offset: number | undefined
   /** The row that the URL links to. */
   target: LogRow | undefined
   notices: readonly string[] = []
@@ -64,17 +74,29 @@ export class LogReader {
   readonly #pathOf: (query: Query) => string
   readonly #changed: () => void
   readonly #requests = new Map<Side | 'download', AbortController>()
+  readonly #start: LogBookmark | undefined
+  /** The nodes whose lines are missing. An empty name stands for the managers. */
+  readonly #unanswered = new Set<string>()
+  #readyNodes: readonly string[] | undefined
+  #rereadTimer: ReturnType<typeof setTimeout> | undefined
+  #rereadMs = retryMs
 
-  constructor(services: readonly string[], search: LogSearch, changed: () => void) {
+  /** @param bookmark Where to continue reading. Default: at the search's time, or else at the end. */
+  constructor(services: readonly string[], search: LogSearch, changed: () => void, bookmark?: LogBookmark) {
     const { grep, stream, task, last = '' } = search
     const refs = services.map((id) => (task ? `${id}.${encodeURIComponent(task)}` : id))
     const period = logPeriods.get(last)
     const filter = { grep, stream, since: period ? Date.now() - period.ms : msOf(search.since), until: msOf(search.until) }
     const atMs = msOf(search.at)
-    this.logWindow = { rows: [], laterMs: atMs }
+    this.#start = bookmark ?? (atMs === undefined ? undefined : { atMs, line: search.line, offset: undefined })
+    this.logWindow = { rows: [], laterMs: this.#start?.atMs }
     this.#pathOf = (query) => `logs/${refs.join()}${queryOf({ ...filter, ...query })}`
     this.#search = search
     this.#changed = changed
+  }
+
+  get bookmark(): LogBookmark | undefined {
+    return this.reading && { atMs: this.reading.atMs, line: lineHashOf(this.reading), offset: this.offset }
   }
 
   /** Returns the function that stops it. A hidden tab holds no stream, because a browser opens only six connections to a server. */
@@ -88,8 +110,18 @@ export class LogReader {
     document.addEventListener('visibilitychange', adapt)
     return () => {
       document.removeEventListener('visibilitychange', adapt)
+      clearTimeout(this.#rereadTimer)
       for (const request of this.#requests.values()) request.abort()
     }
+  }
+
+  /** A node that returns has lines that could not be read while it was away. */
+  noteReadyNodes(names: readonly string[]): void {
+    const before = new Set(this.#readyNodes ?? names)
+    this.#readyNodes = names
+    if (names.every((name) => before.has(name))) return void this.#rereadIfIncomplete()
+    this.#rereadMs = retryMs
+    this.#rereadSoon()
   }
 
   /** Loads the next page on that side, if there is one. */
@@ -109,11 +141,7 @@ export class LogReader {
   toEnd(): void {
     this.reading = undefined
     if (this.isLive) return void this.#changed()
-    void this.#request('later', { follow: 1 }, (rows, earlierMs) => {
-      this.#cancel('earlier')
-      this.logWindow = { rows, earlierMs }
-      this.notices = []
-    })
+    this.#openAt(undefined)
   }
 
   /** Every line of the search, after the notices of what is missing. */
@@ -135,15 +163,47 @@ export class LogReader {
   }
 
   #open(): void {
-    const atMs = msOf(this.#search.at)
-    if (atMs === undefined || this.isReady) return void this.toEnd()
+    if (this.isReady) this.toEnd()
+    else this.#openAt(this.#start)
+  }
+
+  /** Replaces all lines with those around the bookmark, or with the newest. */
+  #openAt(bookmark: LogBookmark | undefined): void {
+    const replace = (logWindow: LogWindow): void => {
+      this.logWindow = logWindow
+      this.notices = []
+      this.#unanswered.clear()
+    }
+    if (bookmark === undefined)
+      return void this.#request('later', { follow: 1 }, (rows, earlierMs) => {
+        this.#cancel('earlier')
+        replace({ rows, earlierMs })
+      })
+    const { atMs, line, offset } = bookmark
     void this.#request('earlier', { until: atMs }, (rows, earlierMs) => {
-      this.logWindow = { rows, earlierMs, laterMs: atMs + 1 }
-      this.target = rows.find((row) => row.atMs === atMs && lineHashOf(row) === this.#search.line)
+      this.#cancel('later')
+      replace({ rows, earlierMs, laterMs: atMs + 1 })
       // If there is no earlier line, anchor the view to a placeholder row with that time.
-      this.reading = this.target ?? rows.at(-1) ?? { atMs, task: '', node: '', stream: 'stdout', text: '' }
+      this.reading = findRow(rows, atMs, line) ?? rows.at(-1) ?? { atMs, task: '', node: '', stream: 'stdout', text: '' }
+      this.offset = offset
       this.load('later')
     })
+  }
+
+  /** A node counts as ready a moment before it responds, so one attempt is not enough. */
+  #rereadIfIncomplete(): void {
+    const mayRespond = (node: string): boolean => node === '' || this.#readyNodes?.includes(node) === true
+    if (this.#rereadTimer === undefined && [...this.#unanswered].some(mayRespond)) this.#rereadSoon()
+  }
+
+  #rereadSoon(): void {
+    clearTimeout(this.#rereadTimer)
+    this.#rereadTimer = setTimeout(() => {
+      if (document.hidden || this.loading.size > 0) return void this.#rereadSoon()
+      this.#rereadTimer = undefined
+      this.#rereadMs = Math.min(rereadMaxMs, 2 * this.#rereadMs)
+      this.#openAt(this.bookmark)
+    }, this.#rereadMs)
   }
 
   /** Never rejects. */
@@ -195,6 +255,9 @@ export class LogReader {
     this.notices = [...new Set([...this.notices, ...batches.flatMap(({ notices = [] }) => notices)])].slice(-noticesMax)
     this.logWindow = trimLogWindow({ ...this.logWindow, rows: withNewRows(this.logWindow.rows, added) }, this.reading)
     if (this.isLive && this.logWindow.laterMs !== undefined) this.#cancel('later')
+    if (this.#search.line) this.target = findRow(this.logWindow.rows, msOf(this.#search.at), this.#search.line)
+    for (const node of batches.flatMap(({ unanswered = [] }) => unanswered)) this.#unanswered.add(node)
+    this.#rereadIfIncomplete()
   }
 
   /** Stops following. The last millisecond may be incomplete, so the next page begins with it. */
@@ -208,6 +271,10 @@ export class LogReader {
     this.loading.delete(side)
     if (side === 'later') this.isLive = false
   }
+}
+
+function findRow(rows: readonly LogRow[], atMs: number | undefined, line: string | undefined): LogRow | undefined {
+  return rows.find((row) => row.atMs === atMs && lineHashOf(row) === line)
 }
 
 export async function readPage(path: string, signal: AbortSignal): Promise<LogBatch> {

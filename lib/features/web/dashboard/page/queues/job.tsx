@@ -5,6 +5,7 @@ import { hrefOf, queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
 import { useDashboard } from '../dashboard-state.js'
 import { Badge, Bar, DetailList, ErrorNotice, Panel, Time } from '../parts.js'
+import { isRestoringScroll, useDisclosure } from '../place.js'
 import { useRead } from '../use-cluster.js'
 import { jobStateStyles } from './states.js'
 
@@ -36,7 +37,7 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
     revision: useDashboard().revision,
   })
   const heading = useRef<HTMLHeadingElement>(null)
-  useLayoutEffect(() => heading.current?.focus(), [])
+  useLayoutEffect(() => heading.current?.focus({ preventScroll: isRestoringScroll() }), [])
   const job = answer?.job
   return (
     <Panel title="Job" tools={<a href={backHref}>Close</a>}>
@@ -68,23 +69,35 @@ function Details({ queue, job }: { queue: string; job: JobDetails }) {
     'Needed by': job.dependents && <Links from={queue} links={job.dependents} />,
     Worker: node,
     Progress: progress && <Progress {...progress} />,
-    Logs: logs.length > 0 && <Block text={logs.join('\n')} />,
+    Logs: (logs.length > 0 || attempts > 0) && (
+      <>
+        {logs.length > 0 && <Block text={logs.join('\n')} />}
+        <small>{logs.length > 0 ? 'Lines' : 'None. Any lines'} from before the last change of leader are lost.</small>
+      </>
+    ),
     Data: <Block text={data} />,
     Result: result && <Block text={result} />,
   }
   return (
     <>
       <DetailList facts={details} />
-      {errors.map(({ attempt, atMs, node, reason, message, stack }, at) => (
-        <details key={`${attempt} ${reason}`} open={at === 0}>
-          <summary>
-            <b>Attempt {attempt}</b> <Badge tone="bad">{reason}</Badge> <small>on {node}</small> <Time atMs={atMs} />
-          </summary>
-          <p>{message}</p>
-          {stack && <Block text={stack} />}
-        </details>
+      {errors.map((error, at) => (
+        <Attempt key={`${error.attempt} ${error.reason}`} job={job.id} error={error} isLatest={at === 0} />
       ))}
     </>
+  )
+}
+
+function Attempt({ job, error, isLatest }: { job: string; error: JobDetails['errors'][number]; isLatest: boolean }) {
+  const { attempt, atMs, node, reason, message, stack } = error
+  return (
+    <details {...useDisclosure(`attempt ${attempt} ${reason} ${job}`, isLatest)}>
+      <summary>
+        <b>Attempt {attempt}</b> <Badge tone="bad">{reason}</Badge> <small>on {node}</small> <Time atMs={atMs} />
+      </summary>
+      <p>{message}</p>
+      {stack && <Block text={stack} />}
+    </details>
   )
 }
 

@@ -2,12 +2,13 @@
  * The dashboard's table of a queue's jobs in one state. It paginates by cursor, so that each page costs the same however long the
  * queue is.
  */
-import { useRef, useState } from 'preact/hooks'
+import { useRef } from 'preact/hooks'
 import type { JobState, QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
 import { useDashboard } from '../dashboard-state.js'
 import { ErrorNotice, Panel, Time } from '../parts.js'
+import { useKept } from '../place.js'
 import { useRead } from '../use-cluster.js'
 import { JobButtons, Progress } from './job.js'
 import { Pager } from './pager.js'
@@ -17,7 +18,7 @@ const everyMs = 2_000
 
 export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobState; chosen: string | undefined }) {
   const { identity, revision } = useDashboard()
-  const [cursors, setCursors] = useState<readonly string[]>([])
+  const [cursors, setCursors] = useKept<readonly string[]>(`${state} jobs`, [])
   const search = useRef<HTMLInputElement>(null)
   const after = cursors.at(-1)
   const { answer, fault } = useRead('jobs', encodeURIComponent(queue.id) + queryOf({ state, after }), { everyMs, revision })

@@ -3,12 +3,13 @@
  * browser.
  */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { QueueRow, Throughput } from '../../protocol.js'
+import type { JobState, QueueRow, Throughput } from '../../protocol.js'
 import { hrefOf } from '../address.js'
 import { useDashboard } from '../dashboard-state.js'
 import { formatNumber, formatRate, formatTimeSpan } from '../format.js'
 import { Graph } from '../graphs.js'
 import { Badge, DetailList, Panel, Title } from '../parts.js'
+import { keepSoon, kept } from '../place.js'
 import { Problems } from '../problems.js'
 import { Job } from './job.js'
 import { Jobs } from './jobs.js'
@@ -30,7 +31,9 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
   const { id, name, counts, workers, oldestWaitingMs, oldestBlockedMs } = queue
   const fields = new URLSearchParams(query)
   // Chosen once, so that the list does not switch while somebody reads it.
-  const [firstState] = useState((['dead', ...displayedJobStates] as const).find((each) => counts[each] > 0) ?? 'waiting')
+  const firstState =
+    kept<JobState>('state') ?? (['dead', ...displayedJobStates] as const).find((each) => counts[each] > 0) ?? 'waiting'
+  keepSoon('state', firstState)
   const state = displayedJobStates.find((each) => each === fields.get('state')) ?? firstState
   const job = fields.get('job') || undefined
   const backlog = counts.waiting > 0 && `the oldest job has waited ${formatTimeSpan(oldestWaitingMs)}`

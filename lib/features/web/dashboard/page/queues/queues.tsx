@@ -19,6 +19,7 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
 export function QueueTable({ queues }: { queues: readonly QueueRow[] }) {
   const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
   const [displayed, more] = useShowMore(
+    'queues',
     [...queues].sort((a, b) => troubleOf(b) - troubleOf(a) || a.name.localeCompare(b.name)),
     50,
   )

@@ -1,16 +1,16 @@
 /** The dashboard's paginated table of a queue's schedules, which add jobs at set times. */
-import { useState } from 'preact/hooks'
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { useDashboard } from '../dashboard-state.js'
 import { Badge, ErrorNotice, Panel, Time } from '../parts.js'
+import { useKept } from '../place.js'
 import { useRead } from '../use-cluster.js'
 import { Pager } from './pager.js'
 
 const everyMs = 4_000
 
 export function Schedules({ queue }: { queue: QueueRow }) {
-  const [cursors, setCursors] = useState<readonly string[]>([])
+  const [cursors, setCursors] = useKept<readonly string[]>('schedules', [])
   const after = cursors.at(-1)
   const { revision } = useDashboard()
   const { answer, fault } = useRead('schedules', encodeURIComponent(queue.id) + queryOf({ after }), { everyMs, revision })
