@@ -89,6 +89,8 @@ const solitary = [
   'repo/examples/rooms-stop',
   'system/drill',
   'system/features/stacks/swarm',
+  // It builds the manual's site in the same folder as system/docs/docs-site.
+  'system/features/web/firefox',
   'system/frontends/servers/long-patching',
   'system/frontends/servers/long-routed',
   // An upgrade refuses to stop a manager while the disks of the others are slow.

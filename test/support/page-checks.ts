@@ -14,7 +14,7 @@ export async function accessibilityViolations(page: Page): Promise<string[]> {
 }
 
 /** The page if it scrolls sideways, and the panels, graphs and controls that are cut off at its side. */
-export function sidewaysOverflows(page: Page): Promise<string[]> {
+export function sidewaysOverflows(page: { evaluate<T>(expression: string): Promise<T> }): Promise<string[]> {
   return page.evaluate<string[]>(`[...document.querySelectorAll('html, .panel, figure, button, select, input, nav a')]
     .filter((box) => box.getBoundingClientRect().right > innerWidth + 1 || (box.matches('html, .panel') && box.scrollWidth > box.clientWidth + 1))
     .map((box) => box.outerHTML.slice(0, 100))`)

@@ -202,7 +202,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
   await t.test('the page logged no error, made no cross-origin request, and shows when its server is gone', async (t) => {
     t.strictSame(problems, [])
     t.equal(await command.end('SIGINT'), 0)
-    await page.getByText('server is not responding').waitFor()
+    await page.getByRole('alert').getByText('server is not responding').waitFor()
     t.equal(await page.locator('main.old').count(), 1)
     t.ok(await page.getByRole('button', { name: 'Scale big' }).isDisabled())
   })
