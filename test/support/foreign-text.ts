@@ -13,7 +13,7 @@ export const foreignText = {
     'features/problems/report/recent-log.ts': 1,
     'features/stacks/run/open-release.ts': 1,
     'features/volumes/transfers/data-hints.ts': 1,
-    'features/web/dashboard/event-groups.ts': 1,
+    'features/web/dashboard/event-groups.ts': 2,
     'features/web/dashboard/event-text.ts': 2, // one is a task's stack trace
     'frontends/cli/commands/stacks/stack-history.ts': 1,
     'frontends/cli/demo/screen.ts': 1,

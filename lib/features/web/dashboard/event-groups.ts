@@ -18,7 +18,6 @@ export interface EventFilter {
   readonly only?: string
 }
 
-const onNode = /^on (\S+): /
 const latestPrefix = 'Most recently: '
 
 /** The page that shows what the event is about. A task's event is about its service. */
@@ -71,9 +70,10 @@ export function sentenceOfGroup(events: EventGroup['events']): EventSentence {
   const [before, name, after] = sentenceOf(latest)
   const [names, details] = [distinct(events.map((each) => each.name)), distinct(events.map(({ detail }) => detail))]
   if (names.length === 1 && details.length === 1) return [before, name, after]
-  const reasons = distinct(details.map((detail) => detail.replace(onNode, '')))
+  const parts = details.map(splitDetail)
+  const reasons = distinct(parts.map(({ reason }) => reason))
   if (latest.kind !== 'task' || reasons.length > 1) return [`${latestPrefix}${before}`, name, after]
-  const nodes = distinct(details.map((detail) => onNode.exec(detail)?.[1])).sort()
+  const nodes = distinct(parts.map(({ node }) => node)).sort()
   const where = nodes.includes(undefined) ? '' : `on ${nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(' and ')}: `
   const sentence = sentenceOf({ ...latest, detail: `${where}${reasons[0]}` })
   if (names.length === 1) return sentence
@@ -87,12 +87,18 @@ export function messageOfGroup(events: EventGroup['events']): string | undefined
   return others.length === 0 ? latest : `${latestPrefix}${latest}`
 }
 
+/** A task's event begins with its node, if it has one. */
+function splitDetail(detail: string): { readonly node: string | undefined; readonly reason: string } {
+  const [start = '', node] = /^on (\S+): /.exec(detail) ?? []
+  return { node, reason: detail.slice(start.length) }
+}
+
 function distinct<T>(items: readonly T[]): T[] {
   return [...new Set(items)]
 }
 
 /** Leaves out what differs between repeats: the node, a run's time, and the numbers in a message, such as a process id. */
 function repeatKeyOf({ kind, action, by, detail, lines }: EventRow): string {
-  const reason = detail.replace(onNode, '').replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, '')
+  const reason = splitDetail(detail).reason.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, '')
   return JSON.stringify([kind, action, by, reason, crashMessageOf(lines)?.replace(/\d+/g, '0')])
 }

@@ -5,7 +5,7 @@
 
 import { InvalidArgumentError } from 'commander'
 import { commandText } from '../../../base/text/command-text.js'
-import { splitWords } from '../../../features/stacks/compose/values/words.js'
+import { splitWords } from '../../../base/text/split-words.js'
 import { count, cpus, duration, memoryBytes, pairOf } from '../flags.js'
 import { durationText, memoryText } from '../print/print.js'
 

@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander'
 import t from 'tap'
-import { splitWords } from '../../../../lib/features/stacks/compose/values/words.js'
+import { splitWords } from '../../../../lib/base/text/split-words.js'
 import { examplesOf } from '../../../../lib/frontends/cli/help/examples.js'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
 import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'

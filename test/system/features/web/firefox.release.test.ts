@@ -77,7 +77,7 @@ t.test('in Firefox', { skip: noFirefox, timeout: 900_000 }, async (t) => {
     await page.open(`${pathToFileURL(file)}#script=0:timeout:1&at=500`)
     await has('svg')
     await saveScreenshot('lab')
-    t.match(await page.evaluate('document.body.innerText'), /leader/i)
+    t.match(await page.evaluate('document.body.innerText'), /S1 leads term 1/i)
     t.strictSame(page.problems.splice(0), [])
   })
 

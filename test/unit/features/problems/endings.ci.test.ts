@@ -217,7 +217,7 @@ t.test('a service without ports that exits with 0 at every start never counts as
   while (sim.running(sim.id).length > 0) sim.run(100)
   const check = trackProblem(sim, `tasks/${sim.id}`)
   const results = new Set(Array.from({ length: 200 }, () => sim.run(100) && check().split(':')[0]))
-  t.same([...results].sort(), ['bad', 'unknown'])
+  t.same([...results].sort(), ['bad'])
 })
 
 t.test('a site is listed when no task serves, or no node listens', async (t) => {

@@ -1,9 +1,10 @@
 /** Reads a command in a Compose file, such as a service's `command` or `entrypoint`. */
+
+import { splitWords } from '../../../../base/text/split-words.js'
 import { type Diagnostics, recordError, warnAt } from '../diagnostics.js'
 import { readTexts, reportUnexpected, type YamlField } from '../fields.js'
 import { isNothing } from '../source/source.js'
 import type { SourceNode } from '../source/source-tree.js'
-import { splitWords } from '../values/words.js'
 
 const expected = 'a command line or a list of its words'
 

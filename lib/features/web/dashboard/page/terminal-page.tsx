@@ -1,6 +1,6 @@
 /** The dashboard's page for an interactive shell in a task. The terminal library is loaded when the page opens. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { splitWords } from '../../../stacks/compose/values/words.js'
+import { splitWords } from '../../../../base/text/split-words.js'
 import type { TerminalEnd } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { sessionToken } from './connection.js'

@@ -54,8 +54,7 @@ export function useRead<Name extends keyof ReadResponses>(
       try {
         if (everyMs === undefined || !document.hidden) setState({ answer: await fetchApi(name, path, stop.signal) })
       } catch (error) {
-        if (!stop.signal.aborted)
-          setState((was) => ({ ...was, fault: `Cannot be read: ${(error as Error).message.replace(/\.$/, '')}.` }))
+        if (!stop.signal.aborted) setState((was) => ({ ...was, fault: `Cannot be read: ${(error as Error).message}` }))
       }
       if (everyMs !== undefined && !stop.signal.aborted) timer = setTimeout(() => void read(), everyMs)
     }

@@ -4,7 +4,7 @@
  */
 import * as fc from 'fast-check'
 import t from 'tap'
-import { splitWords } from '../../../../../../lib/features/stacks/compose/values/words.js'
+import { splitWords } from '../../../../lib/base/text/split-words.js'
 
 t.test('quotes and backslashes bind as in a shell, and nothing else does', (t) => {
   const cases: readonly (readonly [line: string, words: readonly string[]])[] = [
