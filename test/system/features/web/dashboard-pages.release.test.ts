@@ -93,7 +93,7 @@ t.test('the pages', { skip: noBrowser, timeout: 600_000 }, async (t) => {
     await scenes.failing()
     await page.locator('.problem.bad').nth(2).waitFor()
     t.ok(await title.isVisible())
-    await page.reload()
+    await title.click()
   })
 
   await t.test('problems are one line each, and a crash loop is one event with its message', async (t) => {
