@@ -249,10 +249,10 @@ class SimulatedCluster {
     // A paused node would evict the tasks once it is activated.
     else this.#apply([{ op: 'node.update', id: node.id, availability: 'active', labels }])
     const plans: EvictedService[] = []
-    // A service that runs with others can be placed only after they have moved.
-    const follows = ({ spec }: Service): number => Number(spec.placement?.with !== undefined)
+    // A service that runs with others can be placed only after they have moved. A global task stops after all others have left.
+    const turnOf = ({ spec }: Service): number => (spec.mode === 'global' ? 2 : Number(spec.placement?.with !== undefined))
     if (labels !== undefined) yield* this.#carryOut(enforcementOps(tables, tables.node(node.id) as Node))
-    for (const { id, spec, specVersion, namespace } of services.toSorted((a, b) => follows(a) - follows(b))) {
+    for (const { id, spec, specVersion, namespace } of services.toSorted((a, b) => turnOf(a) - turnOf(b))) {
       const [log, own] = [new StepLog(tables, id), tasks.filter(({ service }) => service === id)]
       const copies = own
         .flatMap((task) => boundVolumesOfTask(tables, task))

@@ -5,10 +5,12 @@
  * `specFor(command, changes)` builds a new spec, `deploy` applies one, and `run` advances time. `served` adds a port, which makes
  * start-first the default.
  */
+
 import t from 'tap'
 import { dryRun, dryRunDrain } from '../../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
 import type { ServicePlan } from '../../../../../lib/model/tasks/service-plan.js'
+import { resolveServiceOps } from '../../../../../lib/protocol/store/resources/service/decide.js'
 import { RolloutSimulation, served } from './simulation.js'
 
 /**
@@ -72,6 +74,15 @@ t.test('the plan of a drain shows where each task goes, and which tasks no other
   t.strictSame([...sim.tables.rows()], before)
   const [pinned] = drainPlan(new RolloutSimulation({ replicas: 1, placement: { constraints: ['node.hostname == host-n1'] } }))
   t.match(pinned, { steps: [{ action: 'stop', from: 'n1' }], leastRunning: 0, unplaced: { count: 1, why: /constraint/ } })
+  const shared = new RolloutSimulation({ mode: 'global' })
+  const api = { name: 'api', mode: { replicas: 3 }, task: { command: ['v1'] } }
+  shared.apply(...resolveServiceOps(shared.tables, [{ op: 'service.create', id: 'zzzzzzzzzzzz', spec: api }]))
+  shared.plan()
+  t.strictSame(
+    drainPlan(shared).map(({ name, steps }) => `${steps.map(({ action }) => action)} ${name}`),
+    ['move api', 'stop web'],
+    'a global task stops once the others have left',
+  )
 })
 
 t.test('a plan shows stops and interruptions', async (t) => {
