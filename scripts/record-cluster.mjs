@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ReleaseYard } from '../dist/test/cluster/releases.js'
-import { eventually } from '../dist/test/cluster/support.js'
+import { eventually } from '../test/support/cluster.js'
 
 const version = process.argv[2]
 const names = ['m1', 'm2', 'm3', 'w1']

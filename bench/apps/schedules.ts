@@ -1,6 +1,6 @@
 /** The cost of firing a job schedule, among few and among many schedules. */
 import { setTimeout } from 'node:timers/promises'
-import { eventually } from '../../test/cluster/support.js'
+import { eventually } from '../../test/support/cluster.js'
 import { atMost, informationalRow, type Row } from '../report.js'
 import { sample } from './queue-loads.js'
 import { alternateRounds, rounded, startCluster } from './queues.js'

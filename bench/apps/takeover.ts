@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../lib/base/system.js'
 import { type App, AppProcesses } from '../../test/cluster/features/coordination/app-processes.js'
 import type { Commands } from '../../test/cluster/features/coordination/peer-process.js'
-import { eventually } from '../../test/cluster/support.js'
+import { eventually } from '../../test/support/cluster.js'
 import { atLeast, atMost, median, type Row } from '../report.js'
 
 type Holder = App<Commands>

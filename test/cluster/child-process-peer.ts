@@ -4,9 +4,9 @@ import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import type { PeerOptions } from '../../lib/index.js'
+import { freshDir, type Teardown } from '../support/cluster.js'
 import type { Ready } from './chaos/peer-process.js'
 import type { ClockJump } from './chaos/shiftable-clock.js'
-import { freshDir, type Teardown } from './support.js'
 
 const peerFile = fileURLToPath(new URL('./chaos/peer-process.bundle.js', import.meta.url))
 

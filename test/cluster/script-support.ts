@@ -10,9 +10,9 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, processDriver } from '../../lib/index.js'
+import { fakeDeps, run } from '../support/cli/fake-deps.js'
+import { freshDir, startPeer } from '../support/cluster.js'
 import { freePort } from '../support/ports.js'
-import { fakeDeps, run } from '../unit/frontends/cli/fake-deps.js'
-import { freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const dir = freshDir(t)

@@ -7,8 +7,8 @@ import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import type { PeerNetwork } from '../../lib/peer/types.js'
 import type { InlineContext } from '../../lib/runtime/drivers/index.js'
+import { freshDir, type Teardown } from '../support/cluster.js'
 import { eventuallyBy } from '../support/eventually.js'
-import { freshDir, type Teardown } from './support.js'
 
 /** A peer's clock and I/O. `triage` probes a TCP port to learn whether it accepts connections. */
 type Network = Required<Omit<PeerNetwork, 'heap'>>

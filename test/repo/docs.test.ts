@@ -8,8 +8,8 @@ import ts from 'typescript'
 import { splitWords } from '../../lib/base/text/split-words.js'
 import { parseStack } from '../../lib/features/stacks/compose/stack.js'
 import { buildProgram } from '../../lib/frontends/cli/program.js'
+import { fakeDeps, run } from '../support/cli/fake-deps.js'
 import { blocks, documents, handWrittenPages, page, read, root } from '../support/documents.js'
-import { fakeDeps, run } from '../unit/frontends/cli/fake-deps.js'
 
 /** Runs a block of a page inside the package, so that it resolves by its own name, as it does for a user. */
 function runBlock(t: { teardown(action: () => void): void }, name: string, code: string) {

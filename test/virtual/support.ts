@@ -1,7 +1,7 @@
 /**
  * Starts real peers and clients in this process, on an in-memory network and a virtual clock. The clock jumps to the next timer
  * whenever the process is idle, so waiting takes no real time. The helpers have the same names as those in
- * test/cluster/support.ts.
+ * test/support/cluster.ts.
  */
 import { once } from 'node:events'
 import { silentLogger } from '../../lib/base/logger.js'
@@ -10,13 +10,13 @@ import { type Client, inlineDriver, makeFoundingToken, type Peer, type PeerOptio
 import { connectOver } from '../../lib/peer/client/connect.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { makeExpiringSeed } from '../../lib/protocol/security/token-expiry.js'
-import type { Teardown } from '../cluster/support.js'
 import { bootstrapCluster, type TestCluster, type TestNode } from '../cluster/test-nodes.js'
+import type { Teardown } from '../support/cluster.js'
 import { eventuallyBy } from '../support/eventually.js'
 import { clock } from './clock.js'
 import { network } from './network.js'
 
-export { freshDir, type Teardown } from '../cluster/support.js'
+export { freshDir, type Teardown } from '../support/cluster.js'
 export { clock } from './clock.js'
 export { freePorts } from './network.js'
 

@@ -10,11 +10,11 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { connect, createPeer } from '../../../lib/index.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
 import { echoTask, exchange, greet, requestTcp } from '../../support/reach.js'
 import { get } from '../../support/web.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')

@@ -19,7 +19,7 @@ import {
   writeBackup,
 } from '../../../lib/index.js'
 import type { TaskBlobs } from '../../../lib/runtime/drivers/task-blobs.js'
-import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
+import { eventually, freshDir, startPeer, type Teardown } from '../../support/cluster.js'
 
 t.setTimeout(240_000)
 t.jobs = 3

@@ -13,8 +13,8 @@ import t from 'tap'
 import { releaseLevel } from '../../../lib/base/version.js'
 import { connect, createPeer, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../../lib/index.js'
 import { valueBytesMax } from '../../../lib/model/apps/kv.js'
+import { eventually, freshDir, startPeer, type Teardown } from '../../support/cluster.js'
 import { codec, Ledger, large } from '../../unit/features/machines/ledger.js'
-import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
 
 t.setTimeout(600_000)
 

@@ -10,11 +10,11 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { connect, createPeer, inlineDriver, type Peer, processDriver } from '../../../lib/index.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
 import { deploy } from '../../support/reach.js'
 import { begin, get } from '../../support/web.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs /proc, and loopback addresses other than 127.0.0.1')

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { freshDir } from '../support.js'
+import { freshDir } from '../../support/cluster.js'
 
 const main = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
 /** The steps whose duration the demo must report. */

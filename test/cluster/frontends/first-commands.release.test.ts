@@ -3,9 +3,9 @@ import '../../support/short-watch.js'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { connect, createPeer, processDriver } from '../../../lib/index.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
+import { eventually } from '../../support/cluster.js'
 import { freePort } from '../../support/ports.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
-import { eventually } from '../support.js'
 
 const peer = await createPeer({ drivers: [processDriver()] })
 t.teardown(() => peer.stop())

@@ -10,8 +10,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { processDriver } from '../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../support/cluster.js'
 import { files, good, json, peer, piped, services, skein, stack } from '../script-support.js'
-import { eventually, freshDir, startPeer } from '../support.js'
 
 const sleeper = (name: string, more = {}) =>
   services.create({ name, task: { command: ['sleep', '1000'] }, update: { monitorMs: 100 }, ...more }, { wait: true })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { isSkeinError, type PeerOptions } from '../../../lib/index.js'
-import { createPeer, eventually, freshDir } from '../support.js'
+import { createPeer, eventually, freshDir } from '../../support/cluster.js'
 
 /** Counts the open ports and timers that keep this process alive. */
 function countOpenHandles(): number {

@@ -5,7 +5,7 @@ import { createServer, type Socket } from 'node:net'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { connect, type Peer } from '../../../lib/index.js'
-import { eventually, startPeer } from '../support.js'
+import { eventually, startPeer } from '../../support/cluster.js'
 
 t.test('a peer is notified when it becomes leader, and a throwing listener does no harm', { timeout: 120_000 }, async (t) => {
   const first = await startPeer(t, {})

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { connect } from '../../../lib/index.js'
 import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
-import { eventually, freshDir, startPeer } from '../support.js'
+import { eventually, freshDir, startPeer } from '../../support/cluster.js'
 
 t.setTimeout(600_000)
 const leader = await startPeer(t, { name: 'a', dir: freshDir(t) })

@@ -10,9 +10,9 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../../lib/index.js'
+import { eventually, freshDir, startPeer, type Teardown } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 import { ChildProcessPeer } from '../child-process-peer.js'
-import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
 
 t.setTimeout(600_000)
 

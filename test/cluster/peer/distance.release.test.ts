@@ -6,9 +6,9 @@ import { once } from 'node:events'
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net'
 import t from 'tap'
 import { connect, type Peer } from '../../../lib/index.js'
+import { freshDir, startPeer } from '../../support/cluster.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
-import { freshDir, startPeer } from '../support.js'
 
 const oneWayMs = 50
 t.setTimeout(300_000)

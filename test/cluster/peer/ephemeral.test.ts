@@ -1,9 +1,9 @@
 /** Tests ephemeral workers, which have no data directory: a new worker replaces a dead worker of the same name. */
 import t from 'tap'
 import { createPeer } from '../../../lib/index.js'
+import { eventually, startPeer } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 import { ChildProcessPeer } from '../child-process-peer.js'
-import { eventually, startPeer } from '../support.js'
 
 t.jobs = 2
 

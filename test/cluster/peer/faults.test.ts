@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { execPath } from 'node:process'
 import t from 'tap'
 import type { Peer, ServiceSpec } from '../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../support/cluster.js'
 import { freePort } from '../../support/ports.js'
-import { eventually, freshDir, startPeer } from '../support.js'
 
 const spec = (name: string, command: string[], more: Partial<ServiceSpec> = {}): ServiceSpec => ({
   name,

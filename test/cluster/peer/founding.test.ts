@@ -14,8 +14,8 @@ import { connect, createPeer, makeFoundingToken, type Peer, type PeerOptions } f
 import { tcpTriage } from '../../../lib/overlay/swim/index.js'
 import { Bootstrap, type FoundingToken } from '../../../lib/peer/founding/bootstrap.js'
 import { makeKeyPair, parseJoinString } from '../../../lib/protocol/security/index.js'
+import { eventually, freshDir, startPeer } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
-import { eventually, freshDir, startPeer } from '../support.js'
 
 t.setTimeout(600_000)
 t.jobs = 2

@@ -5,9 +5,9 @@
  */
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type Peer } from '../../../lib/index.js'
+import { eventually } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 import { ChildProcessPeer } from '../child-process-peer.js'
-import { eventually } from '../support.js'
 
 t.setTimeout(600_000)
 

@@ -6,8 +6,8 @@ import t from 'tap'
 import { clientUrl } from '../../../lib/frontends/cli/demo/observe.js'
 import { bootstrapDemoCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { connect } from '../../../lib/index.js'
+import { eventually } from '../../support/cluster.js'
 import { openFleet } from '../../support/fleet.js'
-import { eventually } from '../support.js'
 
 t.test('every acknowledged write is there after SIGKILL of all five processes at once', { timeout: 180_000 }, async (t) => {
   const fleet = await openFleet()

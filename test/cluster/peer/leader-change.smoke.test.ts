@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver, type Node, type Peer } from '../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../support.js'
+import { eventually, freshDir, startPeer } from '../../support/cluster.js'
 
 const workersTotal = 6
 

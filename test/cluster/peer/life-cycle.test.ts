@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type PeerOptions } from '../../../lib/index.js'
+import { freshDir } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
-import { freshDir } from '../support.js'
 
 const ignore = () => undefined
 const silent = { debug: ignore, info: ignore, warn: ignore, error: ignore }

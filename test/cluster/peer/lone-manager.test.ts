@@ -8,7 +8,7 @@ import t from 'tap'
 import { connect, createPeer } from '../../../lib/index.js'
 import { UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import { createPeerOver } from '../../../lib/peer/peer.js'
-import { eventually, freshDir, startPeer } from '../support.js'
+import { eventually, freshDir, startPeer } from '../../support/cluster.js'
 
 /** The election timeout is at least 100 s, so a manager that waited for it would fail the test. */
 const slowElections = { tickMs: 1_000, electionTicks: 100 }

@@ -12,7 +12,7 @@ import t from 'tap'
 import { loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { connect, inlineDriver, isSkeinError, type Peer, processDriver } from '../../../lib/index.js'
 import { formatJoinString, parseJoinString } from '../../../lib/protocol/security/index.js'
-import { createPeer, eventually, freshDir, startPeer } from '../support.js'
+import { createPeer, eventually, freshDir, startPeer } from '../../support/cluster.js'
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))

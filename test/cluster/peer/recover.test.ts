@@ -8,8 +8,8 @@ import t from 'tap'
 import { bootstrapDemoCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { type Cluster, connect } from '../../../lib/index.js'
 import { planRaftDirRecovery, recoverRaftDir } from '../../../lib/peer/offline/raft-recovery.js'
+import { eventually } from '../../support/cluster.js'
 import { openFleet } from '../../support/fleet.js'
-import { eventually } from '../support.js'
 
 const sleeper = [execPath, '-e', 'setInterval(() => 0, 1000)']
 

@@ -6,8 +6,8 @@ import t from 'tap'
 import { clientUrl } from '../../../lib/frontends/cli/demo/observe.js'
 import { bootstrapDemoCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { connect } from '../../../lib/index.js'
+import { eventually } from '../../support/cluster.js'
 import { openFleet } from '../../support/fleet.js'
-import { eventually } from '../support.js'
 
 t.test(
   'role changes complete and no acknowledged write is lost when any node is killed midway',

@@ -12,8 +12,8 @@ import { connect, isSkeinError, type Peer } from '../../../lib/index.js'
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/peer.js'
 import { Credentials, formatJoinString, KeyStore, parseJoinString } from '../../../lib/protocol/security/index.js'
-import * as support from '../support.js'
-import { eventually, freshDir, type Teardown } from '../support.js'
+import * as support from '../../support/cluster.js'
+import { eventually, freshDir, type Teardown } from '../../support/cluster.js'
 
 /** As on servers, the operator chooses the voters by promoting and demoting. */
 const createPeer: typeof support.createPeer = (options) => support.createPeer({ managers: 'all', ...options })

@@ -8,8 +8,8 @@ import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../..
 import { LinkFaults } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/peer.js'
 import { formatJoinString, parseJoinString } from '../../../lib/protocol/security/index.js'
+import { eventually, type Teardown } from '../../support/cluster.js'
 import { ChildProcessPeer } from '../child-process-peer.js'
-import { eventually, type Teardown } from '../support.js'
 import { realNetwork, withFaults } from '../test-nodes.js'
 
 t.setTimeout(240_000)

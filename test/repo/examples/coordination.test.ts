@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, makeFoundingToken } from '../../../lib/index.js'
-import { eventually, freshDir } from '../../cluster/support.js'
+import { eventually, freshDir } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 import { start } from './start.js'
 

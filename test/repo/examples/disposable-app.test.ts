@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
 import { createPeer, makeFoundingToken } from '../../../lib/index.js'
-import { eventually, freshDir, type Teardown } from '../../cluster/support.js'
+import { eventually, freshDir, type Teardown } from '../../support/cluster.js'
 import { page, root } from '../../support/documents.js'
 import { freePort, freePorts } from '../../support/ports.js'
 

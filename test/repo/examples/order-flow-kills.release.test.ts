@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import { AppProcesses } from '../../cluster/features/coordination/app-processes.js'
-import { eventually } from '../../cluster/support.js'
+import { eventually } from '../../support/cluster.js'
 import type { Commands } from './order-flow-process.js'
 
 const steps = ['charge', 'pack', 'parcel/book', 'parcel/lamp', 'parcel/mug', 'mail']

@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { processDriver } from '../../../lib/index.js'
-import { eventually, startPeer } from '../../cluster/support.js'
+import { eventually, startPeer } from '../../support/cluster.js'
 
 // Compiled to dist/test/repo/examples/.
 const { createPlatform, smallPlan } = await import(new URL('../../../../examples/paas/platform.mjs', import.meta.url).href)

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { eventually, freshDir, type Teardown } from '../../cluster/support.js'
+import { eventually, freshDir, type Teardown } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 
 // Compiled to dist/test/repo/examples/.

@@ -6,7 +6,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
 import { makeFoundingToken } from '../../../lib/index.js'
-import { freshDir } from '../../cluster/support.js'
+import { freshDir } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 
 const rounds = 20

@@ -4,7 +4,7 @@
  */
 import t, { type Test } from 'tap'
 import { connect } from '../../../lib/index.js'
-import { eventually, startPeer } from '../../cluster/support.js'
+import { eventually, startPeer } from '../../support/cluster.js'
 import { blocks, read } from '../../support/documents.js'
 
 const example = (file: string) => import(new URL(`../../../../examples/rooms/${file}`, import.meta.url).href)

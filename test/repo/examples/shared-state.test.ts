@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import { WebSocket } from 'ws'
 import { makeFoundingToken } from '../../../lib/index.js'
-import { eventually, type Teardown } from '../../cluster/support.js'
+import { eventually, type Teardown } from '../../support/cluster.js'
 import { page, root } from '../../support/documents.js'
 import { freePorts } from '../../support/ports.js'
 

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { Teardown } from '../../cluster/support.js'
+import type { Teardown } from '../../support/cluster.js'
 
 /** Runs a file of `examples/` until the test ends. */
 export function start(t: Teardown, file: string, cwd: string, env: Record<string, string> = {}) {

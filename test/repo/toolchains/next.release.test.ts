@@ -11,7 +11,7 @@ import { once } from 'node:events'
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { freshDir } from '../../cluster/support.js'
+import { freshDir } from '../../support/cluster.js'
 import { freePort } from '../../support/ports.js'
 import { env, expectedTour, installProject, run, slow } from './support.js'
 

@@ -5,7 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { eventually } from '../../cluster/support.js'
+import { eventually } from '../../support/cluster.js'
 import { page } from '../../support/documents.js'
 import { freePort } from '../../support/ports.js'
 import { installProject, run, slow } from './support.js'

@@ -10,7 +10,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { releaseVersion } from '../../../lib/base/version.js'
-import { freshDir } from '../../cluster/support.js'
+import { freshDir } from '../../support/cluster.js'
 import { blocks, page } from '../../support/documents.js'
 import { expectedTour, installProject, run, runDocCommands, slow } from './support.js'
 

@@ -6,7 +6,7 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { releaseVersion } from '../../../lib/base/version.js'
-import { freshDir } from '../../cluster/support.js'
+import { freshDir } from '../../support/cluster.js'
 import { blocks, documents, page, read, root } from '../../support/documents.js'
 import { run, runDocCommands, slow } from './support.js'
 

@@ -5,7 +5,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
-import { freshDir } from '../../cluster/support.js'
+import { freshDir } from '../../support/cluster.js'
 import { blocks, page, read, root } from '../../support/documents.js'
 
 interface Program {

@@ -5,9 +5,9 @@
 import type { Page } from 'playwright-core'
 import t from 'tap'
 import { makeFoundingToken } from '../../../lib/index.js'
-import { eventually, freshDir } from '../../cluster/support.js'
 import { start } from '../../repo/examples/start.js'
 import { launchBrowser, noBrowser, openPage } from '../../support/browser.js'
+import { eventually, freshDir } from '../../support/cluster.js'
 import { freePorts } from '../../support/ports.js'
 
 const timeout = 240_000

@@ -12,7 +12,7 @@ import { type Client, connect, type PeerOptions } from '../../../lib/index.js'
 import { type Cut, namespaceSkipReason, openNamespaces, resendAfter } from '../../cluster/chaos/network.js'
 import { filterPackets, packetFilterSkipReason } from '../../cluster/chaos/packet-filter.js'
 import type { Ready } from '../../cluster/chaos/peer-process.js'
-import { eventually, freshDir } from '../../cluster/support.js'
+import { eventually, freshDir } from '../../support/cluster.js'
 
 t.setTimeout(600_000)
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { Disks, diskSkipReason } from '../../cluster/chaos/disk.js'
-import { eventually } from '../../cluster/support.js'
+import { eventually } from '../../support/cluster.js'
 
 const program = fileURLToPath(new URL('./frozen-disk-app.js', import.meta.url))
 const responseMsMax = 20_000

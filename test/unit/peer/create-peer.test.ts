@@ -4,7 +4,7 @@ import t from 'tap'
 import { silentLogger as logger } from '../../../lib/base/logger.js'
 import { createPeer } from '../../../lib/index.js'
 import { processDriver } from '../../../lib/runtime/drivers/index.js'
-import { freshDir } from '../../cluster/support.js'
+import { freshDir } from '../../support/cluster.js'
 
 t.test('a relative dir is resolved against the working directory at the time of the call', async (t) => {
   const [before, atCall, later] = [process.cwd(), freshDir(t), freshDir(t)]

@@ -10,7 +10,7 @@ import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { RaftRunner } from '../../../lib/raft/runner/index.js'
-import { eventually, freshDir } from '../../cluster/support.js'
+import { eventually, freshDir } from '../../support/cluster.js'
 import { snapshotForms } from '../../support/snapshot-forms.js'
 import { Group, SumMachine } from './raft-group.js'
 

@@ -10,7 +10,7 @@ import t, { type Test } from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { inlineDriver, type RuntimeDriver } from '../../../lib/index.js'
 import type { EngineStore } from '../../../lib/runtime/drivers/engine-store.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from '../support.js'
 
 const base = {

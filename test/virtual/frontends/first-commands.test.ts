@@ -2,7 +2,7 @@
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { inlineDriver } from '../../../lib/index.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startPeer } from '../support.js'
 
 t.test("a crash's event and the failed deploy show the error's message, however long its stack trace is", async (t) => {

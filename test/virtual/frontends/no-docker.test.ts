@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { inlineDriver } from '../../../lib/index.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startPeer } from '../support.js'
 
 const advice =

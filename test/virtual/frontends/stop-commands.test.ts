@@ -3,7 +3,7 @@
  * its exit code and output. The steps build on each other. The fake `sleep` command runs until it is stopped.
  */
 import t from 'tap'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { clock, connect, startPeer } from '../support.js'
 
 const fileOf = (web: string) => `services:

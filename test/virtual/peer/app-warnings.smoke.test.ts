@@ -8,7 +8,7 @@ import { createQueue } from '../../../lib/features/queues/index.js'
 import type { Peer, PeerOptions } from '../../../lib/index.js'
 import { jobsMax } from '../../../lib/model/apps/queue.js'
 import { inMemoryLabel } from '../../../lib/model/nodes/in-memory.js'
-import { fakeDeps, run } from '../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../support/cli/fake-deps.js'
 import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer } from '../support.js'
 
 async function startRecordingWarnings(t: Test, options: PeerOptions = {}) {

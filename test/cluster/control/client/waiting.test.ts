@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { inlineDriver, type Peer } from '../../../../lib/index.js'
-import { eventually, startPeer } from '../../support.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 
 t.jobs = 3
 

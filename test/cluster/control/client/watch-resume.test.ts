@@ -7,7 +7,7 @@ import { createServer, connect as dial } from 'node:net'
 import t from 'tap'
 import { connect } from '../../../../lib/index.js'
 import { formatJoinString, parseJoinString } from '../../../../lib/protocol/security/index.js'
-import { eventually, startPeer, type Teardown } from '../../support.js'
+import { eventually, startPeer, type Teardown } from '../../../support/cluster.js'
 
 /** A TCP proxy. `cutAfter(n)` closes the connection after n more bytes to the client. Later connections are unaffected. */
 async function startCuttableProxy(t: Teardown, address: string) {

@@ -19,9 +19,9 @@ import { createQueue } from '../../../../lib/features/queues/index.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../../../lib/index.js'
 import { keyRoles } from '../../../../lib/model/tenants/access-key.js'
 import { type AnyMethod, isStream, type MethodResult, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
+import { startPeer } from '../../../support/cluster.js'
 import { freePorts } from '../../../support/ports.js'
 import { sampleOf } from '../../method-samples.js'
-import { startPeer } from '../../support.js'
 
 const [viewer, coordinator, deployer, admin] = keyRoles
 

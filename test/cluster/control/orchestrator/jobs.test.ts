@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { type JobEvent, processDriver } from '../../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 t.setTimeout(300_000)
 const [dir, files] = [freshDir(t), freshDir(t)]

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import { processDriver } from '../../../../lib/index.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 import { json, peer, services, skein } from '../../script-support.js'
-import { eventually, startPeer } from '../../support.js'
 
 const actionsOf = async (name: string): Promise<readonly string[]> => {
   const actions: string[] = []

@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../../../lib/base/system.js'
 import { connect } from '../../../../lib/index.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
+import { freshDir, startPeer } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
-import { freshDir, startPeer } from '../../support.js'
 
 const dir = freshDir(t)
 const { services } = await startPeer(t, { dir: join(dir, 'a'), httpPort: await freePort() })

@@ -10,9 +10,9 @@ import { systemClock, systemRandom } from '../../../../lib/base/system.js'
 import { clientUrl, fetchText, leaderOf } from '../../../../lib/frontends/cli/demo/observe.js'
 import { bootstrapDemoCluster } from '../../../../lib/frontends/cli/demo/scenario.js'
 import { connect, inlineDriver } from '../../../../lib/index.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 import { openFleet } from '../../../support/fleet.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
-import { eventually, startPeer } from '../../support.js'
 
 t.setTimeout(900_000)
 const slow = { timeout: 300_000 }

@@ -7,7 +7,7 @@ import '../../../support/short-watch.js'
 import t from 'tap'
 import { trialMs } from '../../../../lib/control/client/follow/progress.js'
 import { defaultMonitorMs } from '../../../../lib/model/tasks/rollout.js'
-import { startPeer } from '../../support.js'
+import { startPeer } from '../../../support/cluster.js'
 
 t.test('the shorter monitoring period of tests changes neither the stored spec nor the default of the store', async (t) => {
   const { services } = await startPeer(t, {})

@@ -6,7 +6,7 @@ import { copyFile, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, type Peer, restoreBackup, writeBackup } from '../../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 const passphrase = 'correct horse'
 

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { createCache } from '../../../../lib/features/cache/cache.js'
 import { connect } from '../../../../lib/index.js'
-import { startPeer } from '../../support.js'
+import { startPeer } from '../../../support/cluster.js'
 
 const main = fileURLToPath(new URL('../../../../npm/cli.js', import.meta.url))
 const longTimeout = { deadlineMs: 30_000 }

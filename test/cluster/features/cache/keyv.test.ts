@@ -14,7 +14,7 @@ import { silentLogger } from '../../../../lib/base/logger.js'
 import { keyvStore } from '../../../../lib/features/cache/keyv.js'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import { connect } from '../../../../lib/index.js'
-import { eventually, startPeer } from '../../support.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 
 type Step = (context: object) => unknown
 

@@ -10,8 +10,8 @@ import { systemClock } from '../../../../lib/base/system.js'
 import { makeFoundingToken, type Status } from '../../../../lib/index.js'
 import { type HolderEvent, idleSince } from '../../../simulation/features/coordination/history.js'
 import type { JobHistoryEvent } from '../../../simulation/features/coordination/job-history.js'
+import { eventually } from '../../../support/cluster.js'
 import { freePorts } from '../../../support/ports.js'
-import { eventually } from '../../support.js'
 
 type Callable = Record<string, (argument: never) => unknown>
 

@@ -8,7 +8,7 @@
 import t from 'tap'
 import { violations } from '../../../simulation/features/coordination/history.js'
 import { jobViolations } from '../../../simulation/features/coordination/job-history.js'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 import { type App, AppProcesses, resumed } from './app-processes.js'
 import type { Commands } from './peer-process.js'
 

@@ -14,7 +14,7 @@ import t from 'tap'
 import { runCoordinator } from '../../../../lib/features/coordination/node-cron.js'
 import { connect, inlineDriver, type Peer, restoreBackup, type Turn, writeBackup } from '../../../../lib/index.js'
 import { recoverRaftDir } from '../../../../lib/peer/offline/raft-recovery.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 t.setTimeout(240_000)
 const dir = freshDir(t)

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { type Cluster, connect, type KeyChange, type Peer, type PeerEvents } from '../../../../lib/index.js'
-import { eventually, startPeer } from '../../support.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 
 const m1 = await startPeer(t, { name: 'm1' })
 const m2 = await startPeer(t, { name: 'm2', join: await m1.invite('manager') })

@@ -8,10 +8,10 @@ import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import { connect, type ServiceSpec } from '../../../../lib/index.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
 import { S3StandIn, sendS3Error } from '../../../support/s3-stand-in.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 t.test('no planted value reaches the report, although errors, events and logs quote them', { timeout: 180_000 }, async (t) => {
   const logged: unknown[] = []

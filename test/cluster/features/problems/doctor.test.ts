@@ -7,8 +7,8 @@ import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import { connect } from '../../../../lib/index.js'
 import type { Finding } from '../../../../lib/protocol/contract/insight/doctor.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 t.test('skein doctor reports that stopping a second manager is unsafe while one is down', { timeout: 180_000 }, async (t) => {
   const m1 = await startPeer(t, { name: 'm1', dir: freshDir(t), managers: 3 })

@@ -5,9 +5,9 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import t from 'tap'
+import { eventually, startPeer } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
 import { get, webTask } from '../../../support/web.js'
-import { eventually, startPeer } from '../../support.js'
 
 t.setTimeout(300_000)
 

@@ -12,9 +12,9 @@ import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../../lib/base/system.js'
 import { type Cluster, connect, type Problem, restoreBackup, writeBackup } from '../../../../lib/index.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { HurriedClock } from '../../hurried-clock.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 import { bootstrapCluster, leaderOf, realNetwork, split, type TestNode } from '../../test-nodes.js'
 
 t.setTimeout(600_000)

@@ -8,7 +8,7 @@
 // features/queues/hand-back tests the same in virtual time.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 import { AppProcesses } from '../coordination/app-processes.js'
 import type { Commands } from './blocking-app.js'
 

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import { inlineDriver } from '../../../../lib/index.js'
-import { eventually, startPeer } from '../../support.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 
 async function work({ signal }: { readonly signal: AbortSignal }): Promise<void> {
   const worker = createQueue(peer, 'scaled').work(() => 'done')

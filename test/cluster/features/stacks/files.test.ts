@@ -9,7 +9,7 @@ import t from 'tap'
 import { groupsOf, otherCheckoutsOf } from '../../../../lib/features/stacks/deploy/path-uploads.js'
 import type { JobEvent, StackEvent } from '../../../../lib/index.js'
 import { filesVolumeOf } from '../../../../lib/model/data/files.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 t.setTimeout(120_000)
 

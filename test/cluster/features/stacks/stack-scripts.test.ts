@@ -7,9 +7,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { eventually } from '../../../support/cluster.js'
 import { freePorts } from '../../../support/ports.js'
 import { broken, deploy, files, good, httpPort, peer, services, skein, stack } from '../../script-support.js'
-import { eventually } from '../../support.js'
 
 const publishedPorts = async (count: number) => (await freePorts(count)).map((port) => ({ target: port, published: port }))
 

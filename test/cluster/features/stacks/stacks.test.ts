@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
 import { connect, inlineDriver, type Peer, type StackEvent } from '../../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 const drivers = () => [
   inlineDriver({

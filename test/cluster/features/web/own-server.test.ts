@@ -9,8 +9,8 @@ import { createQueue } from '../../../../lib/entries/queue.js'
 import { mountDashboard, streamMs } from '../../../../lib/features/web/dashboard/mounted.js'
 import { connect, type DashboardAccess, dashboardHandler, queueMetrics } from '../../../../lib/index.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
+import { startPeer } from '../../../support/cluster.js'
 import { serve } from '../../frontends/adapters/support.js'
-import { startPeer } from '../../support.js'
 
 const manager = await startPeer(t, { name: 'm', listen: '127.0.0.1:0' })
 const worker = await startPeer(t, { name: 'w', join: await manager.invite('worker') })

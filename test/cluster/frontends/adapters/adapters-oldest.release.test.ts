@@ -2,7 +2,7 @@
 import { register } from 'node:module'
 // Loaded first, because each module costs more through a hook.
 import 'tap'
-import '../../support.js'
+import '../../../support/cluster.js'
 
 /**
  * This hook resolves socket.io, express-session, @fastify/session and express-rate-limit to their oldest supported versions. The

@@ -3,7 +3,7 @@ import rateLimit, { type RateLimitPluginOptions } from '@fastify/rate-limit'
 import fastify, { type FastifyInstance } from 'fastify'
 import t, { type Test } from 'tap'
 import { rateLimitStore } from '../../../../lib/frontends/adapters/fastify-rate-limit.js'
-import { startPeer } from '../../support.js'
+import { startPeer } from '../../../support/cluster.js'
 import { WriteCount } from './support.js'
 
 const manager = await startPeer(t, { name: 'm', listen: '127.0.0.1:0' })

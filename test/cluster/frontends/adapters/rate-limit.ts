@@ -8,7 +8,7 @@ import { slowDown } from 'express-slow-down'
 import type { Test } from 'tap'
 import { type RateLimitStoreOptions, rateLimitStore } from '../../../../lib/frontends/adapters/express-rate-limit.js'
 import type { Cluster } from '../../../../lib/index.js'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 import { type Members, oddTexts, serve, WriteCount, warnings } from './support.js'
 
 /** Starts a rate-limited Express app that responds with 400 to `/bad`, and with 200 to any other path. */

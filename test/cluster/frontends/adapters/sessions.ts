@@ -13,7 +13,7 @@ import { sessionStore as expressStore } from '../../../../lib/frontends/adapters
 import { sessionStore as fastifyStore } from '../../../../lib/frontends/adapters/fastify-session.js'
 import type { SessionStoreOptions } from '../../../../lib/frontends/adapters/session-options.js'
 import type { Cluster } from '../../../../lib/index.js'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 import { isOldest, type Members, oddTexts, serve, WriteCount, warnings } from './support.js'
 
 interface AppSession {

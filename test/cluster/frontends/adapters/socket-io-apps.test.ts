@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import type { AdapterOptions } from '../../../../lib/frontends/adapters/socket-io/index.js'
 import { connect } from '../../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { socketServer } from './socket-io.js'
 import { warnings } from './support.js'
 

@@ -5,8 +5,8 @@ import { io as connect, type Socket } from 'socket.io-client'
 import type { Test } from 'tap'
 import { type AdapterOptions, createAdapter } from '../../../../lib/frontends/adapters/socket-io/index.js'
 import type { Topics } from '../../../../lib/index.js'
+import { eventually } from '../../../support/cluster.js'
 import { testTimeoutMs } from '../../../support/eventually.js'
-import { eventually } from '../../support.js'
 import { type Members, serve } from './support.js'
 
 /** Collects the clients' acknowledgements. socket.io never clears one of its timers, which would keep this process for a minute. */

@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { KV, Peer } from '../../../../lib/index.js'
 import { type CountingKV, countKey } from '../../../../lib/protocol/contract/apps/kv-count.js'
-import type { Teardown } from '../../support.js'
+import type { Teardown } from '../../../support/cluster.js'
 
 /** Three members of one cluster. */
 export type Members = readonly [Peer, Peer, Peer]

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import t from 'tap'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
-import { fakeDeps } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps } from '../../../support/cli/fake-deps.js'
 
 const helpOf = (command: Command): string => [command.helpInformation(), ...command.commands.map(helpOf)].join('\n')
 

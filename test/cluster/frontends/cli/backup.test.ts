@@ -10,7 +10,7 @@ import { rebuildPrinter } from '../../../../lib/frontends/cli/commands/data/rebu
 import { keyFromPassphrase } from '../../../../lib/protocol/security/index.js'
 import { applyCommand } from '../../../../lib/protocol/store/apply.js'
 import { Tables } from '../../../../lib/protocol/store/tables.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { command } from '../../../unit/protocol/store/commands.js'
 
 t.test('backup writes the bytes from the cluster, and restore creates a data directory from them', async (t) => {

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { composeAlternatives } from '../../../../lib/frontends/cli/commands/compose/alternatives.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('what Compose has and skein lacks is a usage error that names the alternative', async (t) => {
   // Each key lists commands or flags, separated by commas. Exit code 2 is a usage error.

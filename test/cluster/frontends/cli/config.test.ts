@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { namespaceLabel } from '../../../../lib/features/stacks/compose/index.js'
-import { fakeService, meta } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeService, meta } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const config = (name: string, text: string, labels: Readonly<Record<string, string>> = {}) => {
   const data = Buffer.from(text)

@@ -4,7 +4,7 @@ import t from 'tap'
 import { changeSpec } from '../../../../lib/frontends/cli/service-spec/change.js'
 import { addChangeOptions, changesFrom } from '../../../../lib/frontends/cli/service-spec/options.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 /** Runs a command line against a fake cluster, and returns the spec of the service that it creates. */
 async function created(line: string): Promise<ServiceSpec> {

@@ -9,7 +9,7 @@ import { serverOptions } from '../../../../lib/frontends/cli/commands/server.js'
 import { readContexts } from '../../../../lib/frontends/cli/contexts.js'
 import { CliSession } from '../../../../lib/frontends/cli/session.js'
 import { formatAccessString, makeAccessSecret } from '../../../../lib/protocol/security/index.js'
-import { fakeClock, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeClock, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const keyAt = async (address: string) =>
   formatAccessString({ anchor: 'ab'.repeat(32), ...(await makeAccessSecret()), addresses: [address] })

@@ -6,8 +6,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
-import { fakeCluster, fakeNode, fakeTask } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeCluster, fakeNode, fakeTask } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const files = {
   'compose.yaml': 'name: shop\nservices: {web: {command: x}, debug: {command: y, profiles: [debug]}}',

@@ -13,8 +13,8 @@ import type { Check, Finding } from '../../../../lib/protocol/contract/insight/d
 import type { Node, NodeLoad } from '../../../../lib/protocol/contract/nodes.js'
 import { certificateLifetimes } from '../../../../lib/protocol/security/authority.js'
 import { renewalWindow } from '../../../../lib/protocol/security/renewal.js'
-import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const dayMs = 86_400_000
 const mebibyte = 1024 ** 2

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import type { Endpoint } from '../../../../lib/protocol/contract/networks.js'
-import { fakeNode, fakeService } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeNode, fakeService } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const endpoint = (slot: number, more: Partial<Endpoint>): Endpoint => ({
   task: `id-web.${slot}.1`,

@@ -7,7 +7,7 @@ import t from 'tap'
 import { splitWords } from '../../../../lib/base/text/split-words.js'
 import { examplesOf } from '../../../../lib/frontends/cli/help/examples.js'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const program = await buildProgram(fakeDeps(), () => undefined)
 

@@ -7,7 +7,7 @@ import { flagAlternatives } from '../../../../lib/frontends/cli/flag-alternative
 import { commandEquivalents } from '../../../../lib/frontends/cli/hints.js'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
 import { createPeer } from '../../../../lib/index.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('every suggested command exists, and its parser accepts the suggestion', async (t) => {
   for (const line of new Set(Object.values(commandEquivalents).flat())) {

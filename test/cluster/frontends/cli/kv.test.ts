@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const encoder = new TextEncoder()
 

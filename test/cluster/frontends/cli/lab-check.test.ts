@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { StageResult } from '../../../../lib/lab/grader/report.js'
 import { edited, plain } from '../../../simulation/lab/grader/rafts.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const cli = fileURLToPath(new URL('../../../../npm/cli.js', import.meta.url))
 const slow = { timeout: 120_000 }

@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { build } from 'esbuild'
 import t from 'tap'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const published = fileURLToPath(new URL('../../../../npm/', import.meta.url))
 const command = [join(published, 'cli.js'), 'lab']

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import { holdLabel } from '../../../../lib/model/level.js'
-import { fakeNode } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeNode } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('level hold and release label only the managers that need it, and then show the level', async (t) => {
   // Each row has the subcommand, and the expected label changes by node, where null removes the label. Only m2 has a hold at

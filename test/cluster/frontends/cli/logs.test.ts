@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import type { LogOptions } from '../../../../lib/model/tasks/task-io.js'
-import { epochMs, fakeService } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { epochMs, fakeService } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 function setUp(): FakeDeps {
   const made = fakeDeps()

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import t from 'tap'
 import { makeFoundingToken } from '../../../../lib/protocol/security/index.js'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 
 const main = fileURLToPath(new URL('../../../../npm/cli.js', import.meta.url))
 

@@ -3,8 +3,8 @@
  * a fake cluster and returns the exit code. `deps.urls` lists the connections that it opened.
  */
 import t from 'tap'
-import { fakeService } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeService } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const env = (more: Readonly<Record<string, string>>) => ({ env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...more } })
 

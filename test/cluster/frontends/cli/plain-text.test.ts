@@ -6,8 +6,8 @@ import t from 'tap'
 import { logLine } from '../../../../lib/base/loggers.js'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { escapeControls, visibleJson, visibleMessage } from '../../../../lib/base/text/escape-controls.js'
-import { fakeNode } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeNode } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const hostileText = 'a\x1b[2Jb\x9b\r\nFORGED\u202e'
 const unescaped = /[^\P{Cc}\n\t]|\u202e|^FORGED/mu

@@ -1,9 +1,9 @@
 /** Tests that the CLI accepts every command that a message or the manual's inline code names. */
 import t from 'tap'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
+import { fakeDeps } from '../../../support/cli/fake-deps.js'
 import { documents, read } from '../../../support/documents.js'
 import { commandsIn, messagesOfLib } from '../../../support/printed-commands.js'
-import { fakeDeps } from '../../../unit/frontends/cli/fake-deps.js'
 
 const program = await buildProgram(fakeDeps(), () => undefined)
 

@@ -1,7 +1,7 @@
 /** Tests the CLI's hint for an unreachable cluster whose connection string lists only private IP addresses. */
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('a connection failure gets a hint only if all addresses are private', async (t) => {
   const connect = () => Promise.reject(new SkeinError('ERR_SKEIN_UNREACHABLE', 'no answer', { address: '' }))

@@ -12,7 +12,7 @@ import { createPeer } from '../../../../lib/index.js'
 import { lockPeerDir } from '../../../../lib/peer/offline/passphrase-lock.js'
 import { encodeConfChange } from '../../../../lib/raft/core/index.js'
 import { RaftDisk } from '../../../../lib/raft/wal/index.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 function freshDir(t: Test): string {
   const dir = mkdtempSync(join(tmpdir(), 'skein-cli-raft-'))

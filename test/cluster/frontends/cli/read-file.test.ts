@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { exitCodes } from '../../../../lib/frontends/cli/exit-codes.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { needsPrograms } from '../../../support/programs.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
 const noPipes = process.platform === 'win32' ? 'no named pipes here' : needsPrograms('mkfifo').skip
 const cli = fileURLToPath(new URL('../../../../npm/cli.js', import.meta.url))

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { fakeNode, fakeService, fakeTask } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeNode, fakeService, fakeTask } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 function populatedDeps(): FakeDeps {
   const deps = fakeDeps()

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { meta } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { meta } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('a secret is read from a file or from stdin, byte for byte, and its value is never printed', async (t) => {
   const cwd = t.testdir({ 'password.txt': 'hunter2\n' })

@@ -6,8 +6,8 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { expiryOf, KeyStore, makeKeyPair, parseToken } from '../../../../lib/protocol/security/index.js'
-import { fakeNode } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeNode } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('token rotate prints the next join string, and nothing else with -q', async (t) => {
   const deps = fakeDeps()

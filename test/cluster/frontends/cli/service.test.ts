@@ -8,8 +8,8 @@ import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import type { Progress } from '../../../../lib/protocol/contract/watch.js'
-import { fakeNode, fakeService, fakeTask } from '../../../unit/frontends/cli/fake-cluster.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeNode, fakeService, fakeTask } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('every flag of service create arrives in the spec, exactly', async (t) => {
   const cwd = t.testdir({ 'a.env': 'FROM_FILE=1\nBOTH=file\n' })

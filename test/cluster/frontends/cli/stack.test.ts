@@ -9,8 +9,8 @@ import { SkeinError } from '../../../../lib/base/errors.js'
 import { namespaceLabel } from '../../../../lib/features/stacks/compose/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
-import { fakeService, fakeTask, meta } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeService, fakeTask, meta } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const file = `services:
   new:

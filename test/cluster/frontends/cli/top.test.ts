@@ -6,8 +6,8 @@ import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { topLines } from '../../../../lib/frontends/cli/print/top-view.js'
 import type { Usage } from '../../../../lib/index.js'
-import { fakeCluster } from '../../../unit/frontends/cli/fake-cluster.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeCluster } from '../../../support/cli/fake-cluster.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const services = [
   { id: 'a', name: 'api', tasks: 1 },

@@ -7,7 +7,7 @@ import { SkeinError } from '../../../../lib/base/errors.js'
 import type { DemoFlags, PeerHandle } from '../../../../lib/frontends/cli/index.js'
 import type { PeerOptions } from '../../../../lib/peer/options.js'
 import type { Meta } from '../../../../lib/protocol/contract/objects.js'
-import { type FakeDeps, fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 interface FakePeer {
   readonly deps: FakeDeps

@@ -7,7 +7,7 @@ import t from 'tap'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { CliSession } from '../../../../lib/frontends/cli/session.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 t.test('wrong usage exits 2, says what was expected on stderr, and asks no cluster', async (t) => {
   const cases: readonly (readonly [line: string, message: RegExp])[] = [

@@ -1,6 +1,6 @@
 /** Tests the `skein volume snapshot` commands. The API calls a snapshot a "copy". */
 import t from 'tap'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const snapshot = { id: 's1', kind: 'copy', nodeName: 'h2', volumes: ['db'], sizeBytes: 1024, takenAt: new Date(0) }
 

@@ -11,10 +11,10 @@ import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { connect, type KeyRole } from '../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { cliMain } from '../../../support/engine-cli.js'
 import { needsDefinition, schemaViolations } from '../../../unit/frontends/docker-api/schema.js'
 import { apiAt, filtered, startApi, type TestApi } from '../../../unit/frontends/docker-api/support.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 t.setTimeout(180_000)
 const peer = await startPeer(t, { dir: freshDir(t), name: 'm1' })

@@ -9,8 +9,8 @@ import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { connect, processDriver } from '../../../../lib/index.js'
 import { offersTerminals } from '../../../../lib/runtime/drivers/process/terminal.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { filtered, startApi } from '../../../unit/frontends/docker-api/support.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 const peer = await startPeer(t, { listen: '127.0.0.1:0', availability: 'drain' })
 await startPeer(t, { name: 'far', listen: '127.0.0.1:0', join: await peer.invite('worker'), drivers: [processDriver()] })

@@ -10,8 +10,8 @@ import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { connect } from '../../../../lib/index.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
+import { startPeer } from '../../../support/cluster.js'
 import { startApi } from '../../../unit/frontends/docker-api/support.js'
-import { startPeer } from '../../support.js'
 
 const peer = await startPeer(t, {})
 const client = await connect(await peer.invite('manager'), { logger: silentLogger })

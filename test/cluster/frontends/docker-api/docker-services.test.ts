@@ -7,9 +7,9 @@ import '../../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { connect } from '../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { freePort, freePorts } from '../../../support/ports.js'
 import { filtered, startApi, type TestApi } from '../../../unit/frontends/docker-api/support.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0', httpPort: await freePort() })
 const api = await startApi(t, peer)

@@ -12,8 +12,8 @@ import { json } from 'node:stream/consumers'
 import t from 'tap'
 import { connect, processDriver } from '../../../../lib/index.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { filtered, startApi } from '../../../unit/frontends/docker-api/support.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0', drivers: [processDriver()] })
 const api = await startApi(t, peer)

@@ -10,9 +10,9 @@ import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { createPeer } from '../../../../lib/index.js'
 import { makeFoundingToken } from '../../../../lib/protocol/security/index.js'
+import { eventually } from '../../../support/cluster.js'
 import { cliMain } from '../../../support/engine-cli.js'
 import { install } from '../../../support/installation.js'
-import { eventually } from '../../support.js'
 
 const top = fs.mkdtempSync(join(tmpdir(), 'skein-host-'))
 t.teardown(() => fs.rmSync(top, { recursive: true, force: true }))

@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { connectThroughSsh } from '../../../../lib/frontends/servers/tunnel.js'
 import { createPeer } from '../../../../lib/index.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
-import { eventually } from '../../support.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
+import { eventually } from '../../../support/cluster.js'
 
 const dir = t.testdir()
 const sshConfig = join(dir, 'config')

@@ -1,7 +1,7 @@
 /** Runs the test app as child processes, and stops them as a platform does. */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import type { Teardown } from '../../support.js'
+import type { Teardown } from '../../../support/cluster.js'
 import { instanceFile } from './journal.js'
 
 const graceMs = 10_000

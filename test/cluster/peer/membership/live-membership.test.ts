@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import type { Peer } from '../../../../lib/index.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 import { openFleet } from '../../../support/fleet.js'
-import { eventually, startPeer } from '../../support.js'
 
 const members = (peer: Peer): unknown => peer.metrics().skein_members
 

@@ -12,7 +12,7 @@ import { createQueue, type Job } from '../../../../lib/features/queues/index.js'
 import { sessionStore } from '../../../../lib/frontends/adapters/express-session.js'
 import { type Cluster, connect, createPeer } from '../../../../lib/index.js'
 import { block, blockUntil } from '../../../support/block.js'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 import { drivers, start } from './support.js'
 
 t.setTimeout(300_000)

@@ -19,7 +19,7 @@ import {
   type Turn,
 } from '../../../../lib/index.js'
 import { block } from '../../../support/block.js'
-import { eventually, freshDir } from '../../support.js'
+import { eventually, freshDir } from '../../../support/cluster.js'
 import { drivers, start } from './support.js'
 
 type Data = string | number | boolean | undefined | Uint8Array | readonly Data[]

@@ -7,9 +7,9 @@
 import type { Test } from 'tap'
 import { violations } from '../../../simulation/features/coordination/history.js'
 import { jobViolations } from '../../../simulation/features/coordination/job-history.js'
+import { eventually } from '../../../support/cluster.js'
 import { type App, AppProcesses, resumed } from '../../features/coordination/app-processes.js'
 import type { Commands } from '../../features/coordination/peer-process.js'
-import { eventually } from '../../support.js'
 
 type Victim = App<Commands>
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 import t from 'tap'
-import { freshDir } from '../../support.js'
+import { freshDir } from '../../../support/cluster.js'
 
 t.setTimeout(300_000)
 const cwd = freshDir(t)

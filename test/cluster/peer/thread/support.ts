@@ -1,7 +1,7 @@
 /** Helpers for the tests of `thread: true`, which runs a peer in a worker thread. Such a peer takes its drivers as a module URL. */
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { createPeer, type Peer, type PeerOptions } from '../../../../lib/index.js'
-import type { Teardown } from '../../support.js'
+import type { Teardown } from '../../../support/cluster.js'
 
 export const drivers = new URL('./drivers.js', import.meta.url)
 

@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { verifyBackup } from '../../../../lib/index.js'
-import { freshDir, startPeer } from '../../support.js'
+import { freshDir, startPeer } from '../../../support/cluster.js'
 import { storedFormat } from './stored-format.js'
 
 const { offSite, sources } = storedFormat(7, 'format seven backup')

@@ -9,7 +9,7 @@ import { silentLogger } from '../../../../lib/base/logger.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import { verifyBackup } from '../../../../lib/index.js'
 import { createPeerOver } from '../../../../lib/peer/peer.js'
-import { freshDir } from '../../support.js'
+import { freshDir } from '../../../support/cluster.js'
 import { realNetwork } from '../../test-nodes.js'
 import { storedFormat } from './stored-format.js'
 

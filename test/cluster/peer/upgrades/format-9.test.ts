@@ -10,9 +10,9 @@ import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { createPeer, verifyBackup } from '../../../../lib/index.js'
 import { modeOfService } from '../../../../lib/model/stacks/stack-mode.js'
+import { freshDir } from '../../../support/cluster.js'
 import { lacksRelease } from '../../../support/earlier-releases.js'
 import { ReleaseYard } from '../../releases.js'
-import { freshDir } from '../../support.js'
 import { storedFormat } from './stored-format.js'
 
 const { stored, offSite, sources } = storedFormat(9, 'format nine backup')

@@ -7,10 +7,10 @@ import t, { type Test } from 'tap'
 import { firstReleaseOf, minimumLevel, releaseLevel, releaseVersion } from '../../../../lib/base/version.js'
 import { connect, makeFoundingToken } from '../../../../lib/index.js'
 import { holdLabel } from '../../../../lib/model/level.js'
+import { eventually } from '../../../support/cluster.js'
 import { type EarlierRelease, lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { freePorts } from '../../../support/ports.js'
 import { ReleaseYard } from '../../releases.js'
-import { eventually } from '../../support.js'
 
 const tooOld = firstReleaseOf(minimumLevel - 1) as EarlierRelease
 const timeout = 120_000

@@ -13,12 +13,12 @@ import { minimumLevel, releaseLevel } from '../../../../lib/base/version.js'
 import { createQueue, RetryLaterError } from '../../../../lib/features/queues/index.js'
 import { rateLimitStore } from '../../../../lib/frontends/adapters/express-rate-limit.js'
 import { type Cluster, connect, makeFoundingToken, type ServiceSpec } from '../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { freePorts } from '../../../support/ports.js'
 import { testSmallWrites } from '../../../support/small-writes.js'
 import { get, webTask } from '../../../support/web.js'
 import { type Release, ReleaseYard } from '../../releases.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 const timeout = 400_000
 const waiting = { wait: true, deadlineMs: 90_000 } as const

@@ -5,8 +5,8 @@ import { buffer } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { openBackup } from '../../../../lib/index.js'
+import { freshDir } from '../../../support/cluster.js'
 import { unpackDataOf } from '../../releases.js'
-import { freshDir } from '../../support.js'
 import { storedFormat } from './stored-format.js'
 
 t.setTimeout(120_000)

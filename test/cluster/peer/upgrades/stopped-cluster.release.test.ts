@@ -2,11 +2,11 @@
 import t from 'tap'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { connect } from '../../../../lib/index.js'
+import { eventually } from '../../../support/cluster.js'
 import { lacksRelease } from '../../../support/earlier-releases.js'
 import { freePorts } from '../../../support/ports.js'
 import { get, webTask } from '../../../support/web.js'
 import { ReleaseYard } from '../../releases.js'
-import { eventually } from '../../support.js'
 
 const timeout = 200_000
 t.setTimeout(4 * timeout)

@@ -15,9 +15,9 @@ import { systemClock } from '../../../../lib/base/system.js'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { restoreBackup, verifyBackup } from '../../../../lib/index.js'
 import { createPeerOver } from '../../../../lib/peer/peer.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { Ledger } from '../../../unit/features/machines/ledger.js'
 import { unpackDataOf } from '../../releases.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 import { realNetwork } from '../../test-nodes.js'
 
 /** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */

@@ -6,9 +6,9 @@ import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { restoreBackup, restoreRun } from '../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { ReleaseYard, unpackDataOf } from '../../releases.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 const [skip, timeout] = [lacksRelease(lastRelease), 120_000]
 t.setTimeout(4 * timeout)

@@ -4,9 +4,9 @@
  */
 import t from 'tap'
 import { connect } from '../../../../lib/index.js'
+import { eventually } from '../../../support/cluster.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { type Release, ReleaseYard } from '../../releases.js'
-import { eventually } from '../../support.js'
 
 const options = { skip: lacksRelease(lastRelease), timeout: 200_000 }
 t.setTimeout(options.timeout)

@@ -5,9 +5,9 @@
 import t from 'tap'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { connect } from '../../../../lib/index.js'
+import { eventually } from '../../../support/cluster.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { type ReleasePeer, ReleaseYard, startWriter } from '../../releases.js'
-import { eventually } from '../../support.js'
 
 const withoutRelease = lacksRelease(lastRelease)
 

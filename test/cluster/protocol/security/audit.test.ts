@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { type AuditEntry, type Cluster, connect, restoreBackup, writeBackup } from '../../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 async function readAuditLog(cluster: Cluster): Promise<readonly AuditEntry[]> {
   const entries: AuditEntry[] = []

@@ -13,8 +13,8 @@ import { LinkFaults, LinkPool } from '../../../../lib/overlay/transport/index.js
 import { createPeerOver } from '../../../../lib/peer/peer.js'
 import { readTrustUpdate } from '../../../../lib/protocol/contract/peers/join.js'
 import { Credentials, makeKeyPair, parseJoinString, trustOfToken } from '../../../../lib/protocol/security/index.js'
+import { eventually, type Teardown } from '../../../support/cluster.js'
 import { JumpingClock } from '../../jumping-clock.js'
-import { eventually, type Teardown } from '../../support.js'
 import { realNetwork, withFaults } from '../../test-nodes.js'
 
 t.setTimeout(240_000)

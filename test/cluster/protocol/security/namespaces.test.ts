@@ -6,7 +6,7 @@ import '../../../support/short-watch.js'
 import { once } from 'node:events'
 import t from 'tap'
 import { type Change, connect, inlineDriver } from '../../../../lib/index.js'
-import { eventually, startPeer } from '../../support.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 
 const drivers = () => [inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })]
 const web = { name: 'web', task: { driver: 'inline', command: ['serve'], secrets: ['key'] } }

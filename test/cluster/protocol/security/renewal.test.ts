@@ -9,9 +9,9 @@ import type { Peer, PeerOptions } from '../../../../lib/index.js'
 import { type Connection, type Transport, WsTransport } from '../../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../../lib/peer/peer.js'
 import { KeyStore } from '../../../../lib/protocol/security/index.js'
+import { eventually, freshDir } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
 import { JumpingClock } from '../../jumping-clock.js'
-import { eventually, freshDir } from '../../support.js'
 
 const dayMs = 86_400_000
 /** Timers longer than this are assumed to wait for a wall-clock time. */

@@ -13,7 +13,7 @@ import { unlockPeerDir } from '../../../../lib/peer/offline/passphrase-lock.js'
 import { KeyStore, makeSealKey } from '../../../../lib/protocol/security/index.js'
 import { encodeCommand } from '../../../../lib/protocol/store/command-codec.js'
 import { inspectLog, RaftDisk } from '../../../../lib/raft/wal/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { filesUnder, filesWith } from '../../traces.js'
 
 /** One marker per kind of data. Markers are long and non-repeating, so compression cannot hide them. */

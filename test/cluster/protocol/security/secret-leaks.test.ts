@@ -11,7 +11,7 @@ import { valueBytesMax } from '../../../../lib/model/apps/kv.js'
 import { WsTransport } from '../../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../../lib/peer/peer.js'
 import { type InlineFunction, inlineDriver } from '../../../../lib/runtime/drivers/index.js'
-import { eventually, freshDir, type Teardown } from '../../support.js'
+import { eventually, freshDir, type Teardown } from '../../../support/cluster.js'
 import { filesUnder, filesWith, hasTrace, Recorder, tracesOf } from '../../traces.js'
 
 /** Long and without repeats: no compression of a database could hide them. */

@@ -26,7 +26,7 @@ import {
   provePossession,
   trustOfToken,
 } from '../../../../lib/protocol/security/index.js'
-import { createPeer, eventually, freshDir, startPeer } from '../../support.js'
+import { createPeer, eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 /** Every file under a directory. */
 function files(dir: string): string[] {

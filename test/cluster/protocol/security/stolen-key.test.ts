@@ -17,7 +17,7 @@ import {
   parseJoinString,
   trustOfToken,
 } from '../../../../lib/protocol/security/index.js'
-import { createPeer, eventually, freshDir, startPeer, type Teardown } from '../../support.js'
+import { createPeer, eventually, freshDir, startPeer, type Teardown } from '../../../support/cluster.js'
 
 t.setTimeout(180_000)
 

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { inlineDriver, type JobRunOptions, processDriver } from '../../../../lib/index.js'
 import { offersTerminals } from '../../../../lib/runtime/drivers/process/terminal.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 t.jobs = 4
 const peer = await startPeer(t, {

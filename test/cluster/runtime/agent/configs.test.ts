@@ -9,7 +9,7 @@ import t from 'tap'
 import { connect, inlineDriver } from '../../../../lib/index.js'
 import { payloadBytesMax } from '../../../../lib/model/data/payload.js'
 import type { InlineContext } from '../../../../lib/runtime/drivers/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 t.test(
   'a config is readable by operators, exists as a file while its task runs, and survives a manager restart',

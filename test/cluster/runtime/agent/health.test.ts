@@ -6,8 +6,8 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type HealthCheck, processDriver, type Task } from '../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { freePorts } from '../../../support/ports.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 t.setTimeout(300_000)
 const dir = freshDir(t)

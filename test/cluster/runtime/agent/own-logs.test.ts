@@ -8,7 +8,7 @@ import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import type { LogLine } from '../../../../lib/protocol/contract/insight/logs.js'
 import { type InlineFunction, inlineDriver } from '../../../../lib/runtime/drivers/inline/inline-driver.js'
-import { eventually } from '../../support.js'
+import { eventually } from '../../../support/cluster.js'
 import { bootstrapCluster, realNetwork, type TestNode } from '../../test-nodes.js'
 
 const writers = new Map<string | undefined, (line: string) => void>()

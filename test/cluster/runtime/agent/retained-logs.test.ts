@@ -5,7 +5,7 @@
 import '../../../support/short-watch.js'
 import t from 'tap'
 import type { LogLine } from '../../../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 
 async function texts(lines: AsyncIterable<LogLine>): Promise<string[]> {
   const found: string[] = []

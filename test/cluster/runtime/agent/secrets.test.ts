@@ -11,8 +11,8 @@ import { clientUrl, leaderOf } from '../../../../lib/frontends/cli/demo/observe.
 import { bootstrapDemoCluster } from '../../../../lib/frontends/cli/demo/scenario.js'
 import { type Cluster, connect } from '../../../../lib/index.js'
 import { payloadBytesMax } from '../../../../lib/model/data/payload.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { openFleet } from '../../../support/fleet.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 import { filesWith, hasTrace } from '../../traces.js'
 
 /** Long and without repeats: no compression of a database could hide it. */

@@ -8,8 +8,8 @@ import { bootstrapDemoCluster } from '../../../../lib/frontends/cli/demo/scenari
 import { type Endpoint, inlineDriver, type Peer } from '../../../../lib/index.js'
 import { anyPeer, LinkFaults } from '../../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../../lib/peer/peer.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { openFleet } from '../../../support/fleet.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 import { realNetwork, withFaults } from '../../test-nodes.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { type Assigned, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../../../lib/index.js'
 import { kubernetesAbilities } from '../../../../lib/model/nodes/driver-abilities.js'
-import { eventually, startPeer } from '../../support.js'
+import { eventually, startPeer } from '../../../support/cluster.js'
 
 t.setTimeout(240_000)
 const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] as const

@@ -6,11 +6,11 @@ import { createHash } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { eventually } from '../../../support/cluster.js'
 import { lacksRelease, lastRelease } from '../../../support/earlier-releases.js'
 import { freePort } from '../../../support/ports.js'
 import { get, webTask } from '../../../support/web.js'
 import { type Release, ReleaseYard } from '../../releases.js'
-import { eventually } from '../../support.js'
 
 const timeout = 120_000
 t.setTimeout(3 * timeout)

@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver, type Service } from '../../../../lib/index.js'
-import { startPeer } from '../../support.js'
+import { startPeer } from '../../../support/cluster.js'
 
 const functions = {
   async serve({ signal }: { readonly signal: AbortSignal }) {

@@ -3,9 +3,9 @@
  * successor), also if the deploy fails. The wider route is the one for the whole host, which has no access rule.
  */
 import t from 'tap'
+import { startPeer } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
 import { get } from '../../../support/web.js'
-import { startPeer } from '../../support.js'
 
 const server = "require('node:http').createServer((_, response) => response.end()).listen(process.env.PORT)"
 const service = (...routes: object[]) => ({

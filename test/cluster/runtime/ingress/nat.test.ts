@@ -6,9 +6,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, type Peer } from '../../../../lib/index.js'
+import { createPeer, eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
 import { ChildProcessPeer } from '../../child-process-peer.js'
-import { createPeer, eventually, freshDir, startPeer } from '../../support.js'
 
 t.setTimeout(240_000)
 

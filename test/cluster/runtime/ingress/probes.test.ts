@@ -6,8 +6,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { processDriver } from '../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../support/cluster.js'
 import { freePort } from '../../../support/ports.js'
-import { eventually, freshDir, startPeer } from '../../support.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')

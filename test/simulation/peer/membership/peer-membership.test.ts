@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { evaluateNodes } from '../../../../lib/control/dispatcher/node-liveness.js'
 import { rotateKeyring } from '../../../../lib/model/nodes/keyring.js'
-import { eventually } from '../../../cluster/support.js'
+import { eventually } from '../../../support/cluster.js'
 import { firstRing, MembershipSim, type SimulatedMember, secret } from '../../../unit/peer/membership-sim.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }

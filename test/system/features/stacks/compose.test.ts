@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { connect, createPeer } from '../../../../lib/index.js'
 import { dockerDriver, processDriver } from '../../../../lib/runtime/drivers/index.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { enterLab, eventually } from '../../../support/engine.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createQueue } from '../../../../lib/features/queues/index.js'
 import { createPeer, inlineDriver, type Peer, processDriver } from '../../../../lib/index.js'
 import type { InlineFunction } from '../../../../lib/runtime/drivers/inline/inline-driver.js'
-import { eventually } from '../../../cluster/support.js'
+import { eventually } from '../../../support/cluster.js'
 
 export const markup = '<img src=x onerror=alert(1)>'
 export const longName = 'a-service-with-a-very-long-name-that-nobody-wanted-to-shorten'

@@ -5,8 +5,8 @@
 import { readFile } from 'node:fs/promises'
 import t, { type Test } from 'tap'
 import { createPeer, processDriver } from '../../../../lib/index.js'
-import { eventually } from '../../../cluster/support.js'
 import { launchBrowser, noBrowser, openPage } from '../../../support/browser.js'
+import { eventually } from '../../../support/cluster.js'
 
 const markup = '<img src=x onerror=alert(1)>'
 /**

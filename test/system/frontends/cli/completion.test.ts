@@ -4,7 +4,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the strings are shell scripts
 import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 
 const expectedCompletions = {
   'skein ser': ['server', 'service'],

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import { namespaceSkipReason, openNamespaces } from '../../../cluster/chaos/network.js'
-import { freshDir } from '../../../cluster/support.js'
+import { freshDir } from '../../../support/cluster.js'
 import { root } from '../../../support/documents.js'
 import { eventuallyBy } from '../../../support/eventually.js'
 

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 import t from 'tap'
 import { dockerDriver, processDriver } from '../../../../lib/index.js'
-import { startPeer } from '../../../cluster/support.js'
+import { startPeer } from '../../../support/cluster.js'
 import { enterLab, eventually } from '../../../support/engine.js'
 import { deploy, echoTask, greet, requestTcp } from '../../../support/reach.js'
 

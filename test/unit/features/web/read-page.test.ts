@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import t from 'tap'
-import { freshDir } from '../../../cluster/support.js'
+import { freshDir } from '../../../support/cluster.js'
 
 t.test("in an app's bundle, the missing page is reported with the remedy", async (t) => {
   const outfile = join(freshDir(t), 'app.mjs')

@@ -21,7 +21,7 @@ import { SharedReads } from '../../../../lib/frontends/docker-api/shared-reads.j
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { Engine } from '../../../../lib/runtime/drivers/docker/engine.js'
 import { findEngineSocket } from '../../../../lib/runtime/drivers/docker/socket.js'
-import { freshDir } from '../../../cluster/support.js'
+import { freshDir } from '../../../support/cluster.js'
 import { selfSigned } from '../../../support/self-signed.js'
 import { apiAt } from './support.js'
 

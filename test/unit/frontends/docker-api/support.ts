@@ -10,7 +10,7 @@ import type { Test } from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { serveDockerApi } from '../../../../lib/frontends/docker-api/index.js'
 import type { Cluster } from '../../../../lib/index.js'
-import { freshDir } from '../../../cluster/support.js'
+import { freshDir } from '../../../support/cluster.js'
 import { needsDefinition, responseViolations } from './schema.js'
 
 export interface Reply {

@@ -7,10 +7,10 @@
 import { spawnSync } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
+import { fakeService, meta } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps } from '../../../support/cli/fake-deps.js'
 import type { Json } from '../../../support/kube.js'
 import { needsPrograms } from '../../../support/programs.js'
-import { fakeService, meta } from '../cli/fake-cluster.js'
-import { fakeDeps } from '../cli/fake-deps.js'
 import { exportIn } from './support.js'
 
 const image = 'a:1'

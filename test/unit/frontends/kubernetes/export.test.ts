@@ -13,10 +13,10 @@ import type { TaskTemplate } from '../../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import { hiddenValue } from '../../../../lib/model/tenants/hidden.js'
 import { escapeDollars, isDnsLabel, uniqueName } from '../../../../lib/runtime/drivers/kubernetes/pod-names.js'
+import { fakeService, meta } from '../../../support/cli/fake-cluster.js'
+import { fakeDeps } from '../../../support/cli/fake-deps.js'
 import { root } from '../../../support/documents.js'
 import type { Json } from '../../../support/kube.js'
-import { fakeService, meta } from '../cli/fake-cluster.js'
-import { fakeDeps } from '../cli/fake-deps.js'
 import { awkward, exportIn, wideStack } from './support.js'
 
 const registry = ['--registry', 'ghcr.io/team']

@@ -1,7 +1,7 @@
 /** Runs `skein stack export --kubernetes` inside the test's process, and provides sample stacks and strings for it. */
 import { parseAllDocuments } from 'yaml'
+import { type FakeDeps, fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import type { Json } from '../../../support/kube.js'
-import { type FakeDeps, fakeDeps, run } from '../cli/fake-deps.js'
 
 export interface Exported {
   readonly code: number

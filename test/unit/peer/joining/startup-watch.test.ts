@@ -7,7 +7,7 @@ import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import type { LinkEvent, LinkPool } from '../../../../lib/overlay/transport/index.js'
 import { StartupWatch } from '../../../../lib/peer/joining/startup-watch.js'
-import { fakeClock } from '../../frontends/cli/fake-deps.js'
+import { fakeClock } from '../../../support/cli/fake-deps.js'
 
 function setUp() {
   const clock = fakeClock()

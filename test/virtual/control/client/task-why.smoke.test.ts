@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { inlineDriver } from '../../../../lib/index.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startCluster, startPeer } from '../../support.js'
 
 t.test('given a service name, tasks.why explains the first replica that has a problem', async (t) => {

@@ -1,10 +1,10 @@
 /** Tests that the table in test/virtual/features/problems/remedies has a row for each kind of problem that prints a command, or a reason why not. */
 import t from 'tap'
 import { buildProgram } from '../../../../lib/frontends/cli/program.js'
+import { fakeDeps } from '../../../support/cli/fake-deps.js'
 import { read } from '../../../support/documents.js'
 import { commandsIn, messagesOfLib } from '../../../support/printed-commands.js'
 import { features } from '../../../unit/features/problems/problem-context.js'
-import { fakeDeps } from '../../../unit/frontends/cli/fake-deps.js'
 import { acmeRows } from './remedies/acme-rows.js'
 import { dataRows } from './remedies/data-rows.js'
 import { hostRows } from './remedies/host-rows.js'

@@ -10,7 +10,7 @@ import { releaseLevel } from '../../../../lib/base/version.js'
 import { inlineDriver, type RuntimeDriver, type ServiceSpec } from '../../../../lib/index.js'
 import { setAside } from '../../../../lib/model/traffic/handover.js'
 import type { EngineStore } from '../../../../lib/runtime/drivers/engine-store.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startPeer } from '../../support.js'
 
 const digestOf = (digit: number) => `sha256:${String(digit).repeat(64)}`

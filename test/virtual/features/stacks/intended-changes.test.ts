@@ -10,7 +10,7 @@ import t, { type Test } from 'tap'
 import { releaseLevel } from '../../../../lib/base/version.js'
 import { inlineDriver, type RuntimeDriver } from '../../../../lib/index.js'
 import type { EngineCalls, EngineStore } from '../../../../lib/runtime/drivers/engine-store.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { clock, connect, eventually, startPeer } from '../../support.js'
 
 const digestOf = (digit: number) => `sha256:${String(digit).repeat(64)}`

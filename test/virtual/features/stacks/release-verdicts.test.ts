@@ -12,7 +12,7 @@ import { minimumLevel, releaseLevel } from '../../../../lib/base/version.js'
 import { releaseRow } from '../../../../lib/features/web/dashboard/detail-rows.js'
 import type { Peer } from '../../../../lib/index.js'
 import { holdLabel } from '../../../../lib/model/level.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { depends_on, inline, job, releaseOutcomesOf, resultCodeOf, Shop, shopOf, startShop } from '../../migrating-shop.js'
 import { clock, connect, eventually, freePorts, freshDir, newToken, pass, startPeer } from '../../support.js'
 

@@ -11,7 +11,7 @@ import { inlineDriver } from '../../../../lib/index.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import type { EngineStore } from '../../../../lib/runtime/drivers/engine-store.js'
 import { missingNetTool } from '../../../../lib/runtime/drivers/net-tools.js'
-import { fakeDeps, run } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../support/cli/fake-deps.js'
 import { clock, connect, eventually, freshDir, startPeer } from '../../support.js'
 
 const app = { image: `registry.test/app@sha256:${'0'.repeat(64)}`, deploy: { replicas: 0 } }

@@ -12,7 +12,7 @@ import { buffer } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import { type Cluster, listBackups, restoreRun, verifyBackup } from '../../../../lib/index.js'
-import { fakeDeps, run as runCommand } from '../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run as runCommand } from '../../../support/cli/fake-deps.js'
 import { FileHost } from '../../file-hosts.js'
 import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from '../../support.js'
 

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
 import type { Logger } from '../../../../../lib/index.js'
-import { eventually, freshDir } from '../../../support.js'
+import { eventually, freshDir } from '../../../../support/cluster.js'
 import { codec, lastRows, rows, task } from '../calls/rows.js'
 
 export interface Subject {

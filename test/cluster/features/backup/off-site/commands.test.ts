@@ -13,9 +13,9 @@ import { systemClock } from '../../../../../lib/base/system.js'
 import { openTarget } from '../../../../../lib/features/backup/off-site/open-target.js'
 import { openRun } from '../../../../../lib/features/backup/off-site/read-run.js'
 import { type AuditEntry, connect, listBackups, restoreBackup, verifyBackup, writeBackup } from '../../../../../lib/index.js'
+import { eventually, freshDir, startPeer } from '../../../../support/cluster.js'
 import { cliMain } from '../../../../support/engine-cli.js'
 import { S3StandIn, sendS3Error } from '../../../../support/s3-stand-in.js'
-import { eventually, freshDir, startPeer } from '../../../support.js'
 
 const [passphrase, url, cwd, dir] = ['correct horse', 's3://vault/hidden-place', freshDir(t), freshDir(t)]
 const server = await S3StandIn.start(t)

@@ -4,8 +4,8 @@
  */
 import t, { type Test } from 'tap'
 import { markerKey } from '../../../../../lib/features/backup/off-site/layout.js'
+import { eventually, startPeer } from '../../../../support/cluster.js'
 import { type S3RequestRecord, S3StandIn, sendS3Error } from '../../../../support/s3-stand-in.js'
-import { eventually, startPeer } from '../../../support.js'
 
 /** Setting a schedule checks the bucket with a marker object. Stalling that request stalls the call. */
 const isMarkerRequest = ({ key }: S3RequestRecord) => key.endsWith(markerKey)

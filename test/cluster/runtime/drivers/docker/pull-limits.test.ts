@@ -7,8 +7,8 @@ import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-servic
 import { Engine } from '../../../../../lib/runtime/drivers/docker/engine.js'
 import { queryRegistry } from '../../../../../lib/runtime/drivers/docker/images/image-lookup.js'
 import { DockerStore, type StoreDriver } from '../../../../../lib/runtime/drivers/docker/images/image-store.js'
+import { freshDir } from '../../../../support/cluster.js'
 import { serve } from '../../../frontends/adapters/support.js'
-import { freshDir } from '../../../support.js'
 
 const digest = `sha256:${'a'.repeat(64)}`
 const { signal } = new AbortController()

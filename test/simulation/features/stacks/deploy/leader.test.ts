@@ -9,7 +9,7 @@ import { deepStrictEqual, ok, rejects } from 'node:assert'
 import t from 'tap'
 import { nextStep } from '../../../../../lib/model/stacks/release-run.js'
 import type { StackEvent } from '../../../../../lib/protocol/contract/stacks.js'
-import { fakeDeps, run as runCli } from '../../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run as runCli } from '../../../../support/cli/fake-deps.js'
 import { whyClusterUnsettled } from '../../../drill/simulated/check-rest.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
 

@@ -6,7 +6,7 @@
 import t from 'tap'
 import { hasRedis, startRedis } from '../../../../../bench/apps/redis.js'
 import { seededRandom } from '../../../../../lib/base/random.js'
-import { eventually, startPeer } from '../../../../cluster/support.js'
+import { eventually, startPeer } from '../../../../support/cluster.js'
 import { page } from '../../../../support/documents.js'
 import { type ComparedQueue, type NewJob, openBullMq, openSkein, type Settings } from './queues.js'
 

@@ -6,7 +6,7 @@ import t from 'tap'
 import { dockerDriver } from '../../../../../lib/index.js'
 import { oneOffSpec } from '../../../../../lib/model/spec/one-off.js'
 import { Engine } from '../../../../../lib/runtime/drivers/docker/engine.js'
-import { startPeer } from '../../../../cluster/support.js'
+import { startPeer } from '../../../../support/cluster.js'
 import { enterLab, eventually } from '../../../../support/engine.js'
 
 const lab = await enterLab()

@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { dockerDriver, type ServiceSpec } from '../../../../../lib/index.js'
-import { startPeer } from '../../../../cluster/support.js'
+import { startPeer } from '../../../../support/cluster.js'
 import { enterLab, eventually } from '../../../../support/engine.js'
 
 const lab = await enterLab()

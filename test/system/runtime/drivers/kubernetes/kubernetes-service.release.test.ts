@@ -2,7 +2,7 @@
 // the peer of examples/kubernetes/driver runs inside it.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { startPeer } from '../../../../cluster/support.js'
+import { startPeer } from '../../../../support/cluster.js'
 import { eventually } from '../../../../support/engine.js'
 import { enterKube } from '../../../../support/kube.js'
 import { joinKubernetes, privateImage } from '../../../../support/kube-peer.js'

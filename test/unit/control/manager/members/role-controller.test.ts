@@ -10,7 +10,7 @@ import type { RecordChange } from '../../../../../lib/protocol/store/watch/chang
 import type { ConfChange, ConfState } from '../../../../../lib/raft/core/index.js'
 import { changeConf } from '../../../../../lib/raft/core/membership.js'
 import type { WaitOptions } from '../../../../../lib/raft/runner/index.js'
-import { fakeClock } from '../../../frontends/cli/fake-deps.js'
+import { fakeClock } from '../../../../support/cli/fake-deps.js'
 
 /** A fake Raft configuration and manager records, shared by successive leaders. */
 class SharedCluster {

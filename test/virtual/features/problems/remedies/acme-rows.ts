@@ -1,6 +1,6 @@
 /** The kinds of problem with ACME certificates. They need Pebble, which cannot resolve the host until the user fixes that. */
 import type { Route } from '../../../../../lib/index.js'
-import { freshDir } from '../../../../cluster/support.js'
+import { freshDir } from '../../../../support/cluster.js'
 import { startPebble } from '../../../../support/pebble.js'
 import { freePort } from '../../../../support/ports.js'
 import type { Row, Scene } from './play.js'

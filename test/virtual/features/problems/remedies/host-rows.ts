@@ -3,7 +3,7 @@ import fs, { cpSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { inlineDriver, type RuntimeDriver } from '../../../../../lib/index.js'
-import { freshDir } from '../../../../cluster/support.js'
+import { freshDir } from '../../../../support/cluster.js'
 import type { Row, Scene } from './play.js'
 
 /** Replaces a function of a built-in module until the test ends, also for the modules that have imported it by name. */

@@ -8,9 +8,9 @@ import type { CliDeps } from '../../../../../lib/frontends/cli/index.js'
 import { buildProgram } from '../../../../../lib/frontends/cli/program.js'
 import { type Cluster, inlineDriver, type Peer, type PeerOptions, type Problem } from '../../../../../lib/index.js'
 import type { InlineContext } from '../../../../../lib/runtime/drivers/index.js'
-import { freshDir } from '../../../../cluster/support.js'
+import { fakeDeps, run } from '../../../../support/cli/fake-deps.js'
+import { freshDir } from '../../../../support/cluster.js'
 import { commandsIn } from '../../../../support/printed-commands.js'
-import { fakeDeps, run } from '../../../../unit/frontends/cli/fake-deps.js'
 
 /** Virtual or real time and network. */
 export interface World extends Pick<CliDeps, 'connect'> {

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { CliDeps } from '../../../../../../lib/frontends/cli/index.js'
-import { fakeDeps, run } from '../../../../../unit/frontends/cli/fake-deps.js'
+import { fakeDeps, run } from '../../../../../support/cli/fake-deps.js'
 
 export interface Project {
   readonly files: Readonly<Record<string, string>>

@@ -8,7 +8,7 @@ import t from 'tap'
 import { parseStack } from '../../../../../../lib/features/stacks/compose/stack.js'
 import type { ServiceSpec } from '../../../../../../lib/index.js'
 import { withGenerations } from '../../../../../../lib/model/stacks/generations.js'
-import { type FakeDeps, fakeDeps, run } from '../../../../frontends/cli/fake-deps.js'
+import { type FakeDeps, fakeDeps, run } from '../../../../../support/cli/fake-deps.js'
 
 function read(keys: object) {
   const file = { services: { web: { image: 'web', ...keys } }, secrets: { pem: { external: true } } }

@@ -6,8 +6,8 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
 import type { Peer, PeerOptions } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
-import { eventuallyBy } from '../support/eventually.js'
-import { freePort } from '../support/ports.js'
+import { eventuallyBy } from './eventually.js'
+import { freePort } from './ports.js'
 
 /** What these tests use of tap. */
 export interface Teardown {

@@ -1,8 +1,8 @@
 /** Runs the CLI inside a test's process, with a fake cluster, a manual clock, simulated signals and captured output. */
-import type { Clock } from '../../../../lib/base/clock.js'
-import { seededRandom } from '../../../../lib/base/random.js'
-import type { CliSignal } from '../../../../lib/frontends/cli/deps.js'
-import { type CliDeps, runCli } from '../../../../lib/frontends/cli/index.js'
+import type { Clock } from '../../../lib/base/clock.js'
+import { seededRandom } from '../../../lib/base/random.js'
+import type { CliSignal } from '../../../lib/frontends/cli/deps.js'
+import { type CliDeps, runCli } from '../../../lib/frontends/cli/index.js'
 import { epochMs, type FakeState, fakeCluster, fakeState } from './fake-cluster.js'
 
 /** In-memory dependencies for the CLI. */

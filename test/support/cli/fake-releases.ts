@@ -1,19 +1,19 @@
 /** The leader's part of a deploy, for the fake cluster. It executes the real steps on the fake's services, and keeps no history. */
 
-import { SkeinError } from '../../../../lib/base/errors.js'
-import type { ClientDeps } from '../../../../lib/control/client/calls.js'
-import { ServiceOutcomes } from '../../../../lib/control/client/waiting/service-outcomes.js'
-import { Workflow } from '../../../../lib/control/client/workflow.js'
-import type { ReportedRun } from '../../../../lib/features/stacks/deploy/run-report.js'
-import { OpenRelease } from '../../../../lib/features/stacks/run/open-release.js'
-import { carryOutStep, failureOf, foundService } from '../../../../lib/features/stacks/run/steps.js'
-import { ReleasePlanner } from '../../../../lib/model/stacks/release-planner.js'
-import { awaitedVersions, type IntendedService, nextStep, withFailure } from '../../../../lib/model/stacks/release-run.js'
-import { restoringSteps } from '../../../../lib/model/stacks/restoring-steps.js'
-import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
-import type { MethodParams, UnaryMethod } from '../../../../lib/protocol/contract/control.js'
-import type { ReleaseReading } from '../../../../lib/protocol/contract/release-runs.js'
-import type { Service } from '../../../../lib/protocol/contract/service-state.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import type { ClientDeps } from '../../../lib/control/client/calls.js'
+import { ServiceOutcomes } from '../../../lib/control/client/waiting/service-outcomes.js'
+import { Workflow } from '../../../lib/control/client/workflow.js'
+import type { ReportedRun } from '../../../lib/features/stacks/deploy/run-report.js'
+import { OpenRelease } from '../../../lib/features/stacks/run/open-release.js'
+import { carryOutStep, failureOf, foundService } from '../../../lib/features/stacks/run/steps.js'
+import { ReleasePlanner } from '../../../lib/model/stacks/release-planner.js'
+import { awaitedVersions, type IntendedService, nextStep, withFailure } from '../../../lib/model/stacks/release-run.js'
+import { restoringSteps } from '../../../lib/model/stacks/restoring-steps.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
+import type { MethodParams, UnaryMethod } from '../../../lib/protocol/contract/control.js'
+import type { ReleaseReading } from '../../../lib/protocol/contract/release-runs.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 
 export type FakeHandlers = { readonly [M in UnaryMethod]?: (params: MethodParams<M>) => unknown }
 
