@@ -109,12 +109,10 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     super(() => this.#app)
     this.#state = new PeerState(network, inputOptions)
     const { options } = this.#state
-    const [clock, random, stopping, choice] = [
-      this.#state.clock,
-      systemRandom,
-      this.#state.stopping.signal,
-      this.#managerSelector,
-    ]
+    const clock = this.#state.clock
+    const random = systemRandom
+    const stopping = this.#state.stopping.signal
+    const choice = this.#managerSelector
     const linked = new LinkCaller({ clock, random, stopping, choice })
     const self = () => ({ id: this.id, name: this.name })
     const relay = withOwnLogs({ clock, relay: linked, choice, stopping, self, agent: () => this.#state.agent })
@@ -324,7 +322,8 @@ export class RunningPeer extends ClusterAccessors implements Peer {
   #watchFailures(): void {
     const { signal: stopping } = this.#state.stopping
     const managers = (): readonly ManagerAddress[] => this.#state.managerAddresses()
-    const [runningSinceMs, isManager] = [() => this.#state.usableSinceMs, () => this.role === 'manager']
+    const runningSinceMs = () => this.#state.usableSinceMs
+    const isManager = () => this.role === 'manager'
     const { logger } = this.#state.options
     const startupWatch = new StartupWatch({
       node: this.id,
@@ -353,7 +352,9 @@ export class RunningPeer extends ClusterAccessors implements Peer {
   }
 
   #startEventSources(): void {
-    const [events, clock, members] = [this.#events, this.#state.clock, requireStarted(this.#state.membership, 'membership')]
+    const events = this.#events
+    const clock = this.#state.clock
+    const members = requireStarted(this.#state.membership, 'membership')
     this.#state.eventSources = new EventSources({
       events,
       clock,
@@ -382,7 +383,8 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     await this.stop()
     await this.#state.identity.settled()
     await this.#parts.stop()
-    const [failure, { dir, token, options }] = [this.failure ?? error, this.#state]
+    const failure = this.failure ?? error
+    const { dir, token, options } = this.#state
     if (!isSkeinError(failure, 'ERR_SKEIN_REMOVED')) return 'failed'
     await stopLeftoverTasks(this.#state)
     if (!failure.detail.forgotten || dir === undefined || token === undefined) return 'failed'

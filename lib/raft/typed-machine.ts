@@ -83,7 +83,9 @@ export class TypedMachine<R> implements RunnerStateMachine<AnySnapshot> {
   }
 
   snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
-    const [removed, results, state] = [[...this.removed], [...this.#results], this.#machine.snapshot()]
+    const removed = [...this.removed]
+    const results = [...this.#results]
+    const state = this.#machine.snapshot()
     return state instanceof Promise ? state.then((chunks) => tagged(removed, results, chunks)) : tagged(removed, results, state)
   }
 

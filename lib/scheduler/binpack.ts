@@ -24,7 +24,8 @@ export function binPacker({ cpuNanos, memoryBytes }: Resources) {
   return (table: NodeTable, rows: Int32Array, count: number): void => {
     const { headroom, assigned, total, freeCpuNanos, freeMemoryBytes, capacity } = table
     // As fractions of the cluster's capacity, CPU and memory are comparable, and large nodes are kept for large tasks.
-    const [cpuPart, memoryPart] = [cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1)]
+    const cpuPart = cpuNanos / (capacity.cpuNanos || 1)
+    const memoryPart = memoryBytes / (capacity.memoryBytes || 1)
     // The capacity that the node would have left; the lowest score wins. Fractions are at most 1, so adding 2 ranks an empty node
     // last.
     const leftoverScore = (row: number): number => {

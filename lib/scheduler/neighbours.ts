@@ -49,7 +49,8 @@ function indexOf(view: StoreView): Index {
  * slot comes first, because slot 1's data is out of date.
  */
 export function bindingsOfPath(view: StoreView, name: string): readonly string[] {
-  const [{ paths, later }, key] = [indexOf(view), keyOf(name)]
+  const { paths, later } = indexOf(view)
+  const key = keyOf(name)
   return [...(later.has(key) ? standInsFor(view, name) : []), ...(paths.get(key) ?? [])]
 }
 

@@ -49,7 +49,9 @@ export function volumeGiverOf(view: StoreView, task: Task): Task | undefined {
  * register, or if other tasks have taken its capacity, because neither would have moved a slot that had kept running.
  */
 export function awaitsNode(view: StoreView, task: Task, id: string): boolean {
-  const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
+  const node = view.node(id)
+  const service = view.service(task.service)
+  const spec = view.spec(task.service, task.specVersion)
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
   if (!resourcesFit(spec.task.reserve, node.description?.resources ?? noResources)) return false
   const fitsThere = (each: ResolvedServiceSpec): boolean => hasCapacityOn(view, service, each, id)

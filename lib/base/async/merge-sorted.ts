@@ -19,7 +19,8 @@ export async function* mergeSorted<T>(sources: readonly SortedSource<T>[], keyOf
       const result = await head.iterator.next()
       heads.pop()
       if (result.done) continue
-      const [key, { rank }] = [keyOf(result.value), head]
+      const key = keyOf(result.value)
+      const { rank } = head
       head.key = key
       head.next = [result.value]
       const at = heads.findLastIndex((each) => each.key > key || (each.key === key && each.rank > rank))

@@ -10,7 +10,8 @@ export function proxyFor(url: URL, env: Readonly<Record<string, string | undefin
   const isSecure = url.protocol === 'https:'
   const proxy = read(isSecure ? 'https_proxy' : 'http_proxy')
   if (proxy === '') return undefined
-  const [host, port] = [url.hostname.replace(/^\[|\]$|\.$/g, ''), url.port || (isSecure ? '443' : '80')]
+  const host = url.hostname.replace(/^\[|\]$|\.$/g, '')
+  const port = url.port || (isSecure ? '443' : '80')
   const exceptions = [
     'localhost',
     '127.0.0.0/8',

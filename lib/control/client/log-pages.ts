@@ -39,7 +39,8 @@ async function* withCursors(
   const repeats = new Map(start.counts)
   let [position, left] = [start, head]
   for await (const line of lines) {
-    const [atMs, { task }] = [line.at.getTime(), line]
+    const atMs = line.at.getTime()
+    const { task } = line
     const repeat = atMs === start.atMs ? (repeats.get(task) ?? 0) : 0
     if (line.notice !== undefined) yield line
     else if (repeat > 0) repeats.set(task, repeat - 1)

@@ -18,7 +18,8 @@ const pollMs = 200
 export function removalsOver(calls: ClientCalls): Pick<Namespaces, 'contents' | 'remove'> {
   const { call, clock } = calls
   const remove = async (name: string, o?: Partial<PurgeOptions>) => {
-    const [{ purge, wait = true, deadlineMs = waitMs }, beganMs] = [o ?? {}, clock.now()]
+    const { purge, wait = true, deadlineMs = waitMs } = o ?? {}
+    const beganMs = clock.now()
     const more = { own: ['purge', 'wait'], name: 'namespaces.remove' }
     rejectNonBooleans(more.name, { purge, wait })
     if (!purge) return await call('namespaces.remove', { name }, o, more).then(() => (purge === undefined ? undefined : []))

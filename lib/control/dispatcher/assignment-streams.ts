@@ -82,7 +82,8 @@ export class AssignmentStreams {
     requireSession: () => void,
   ): AsyncGenerator<Assignments, void, void> {
     requireSession()
-    const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#deps.store.view(), node)]
+    const budgets = () => this.#budgets.all
+    const retention = this.#retention.reader(this.#deps.store.view(), node)
     const feed = new AssignmentFeed(node, this.#deps.openSecret, this.catalog.reader(), budgets, retention)
     const stream: Stream = { session, feed, woken: Promise.withResolvers<void>(), changed: new Set() }
     this.wake(node)

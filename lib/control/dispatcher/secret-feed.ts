@@ -25,7 +25,9 @@ export class SecretFeed {
     availableBytes: number,
     open: (id: string) => Uint8Array | undefined,
   ): { readonly drop: readonly string[]; readonly pieces: readonly AssignedPayload[] } {
-    const [available, changed, states] = [new Set(needed), new Set<string>(), new Map<string, string>()]
+    const available = new Set(needed)
+    const changed = new Set<string>()
+    const states = new Map<string, string>()
     for (const id of needed) {
       const [mounted, secret] = [mountedCertificateOf(id), renewedSecretOf(view, id)]
       if (mounted === undefined && secret === undefined) continue

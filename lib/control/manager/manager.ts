@@ -490,7 +490,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   #newDeps(): FeatureDeps & DepartureDeps {
-    const [o, { store, raft }] = [this.#options, this]
+    const o = this.#options
+    const { store, raft } = this
     return {
       ...o,
       store,

@@ -20,7 +20,8 @@ const fits = new ViewCache<boolean>()
 /** With start-first, a task that only finishes its open connections frees its slot. It keeps its reservations until it exits. */
 export function drainsOutsideSlot(view: StoreView, task: Task): boolean {
   if (isMeantToRun(task) || task.observed !== 'running') return false
-  const [service, own] = [view.service(task.service), view.spec(task.service, task.specVersion)?.task]
+  const service = view.service(task.service)
+  const own = view.spec(task.service, task.specVersion)?.task
   const spec = service && view.spec(service.id, service.specVersion)
   if (service === undefined || spec === undefined || own === undefined || spec.mode.job !== undefined) return false
   // A task with a volume, a host port or data in its image's VOLUME keeps the slot until it exits.

@@ -26,7 +26,8 @@ export function isSameProgram(view: StoreView, service: Service, spec: ResolvedS
 export function runsGoodProgram(view: StoreView, service: Service, specVersion: number): boolean {
   const { id, kept = [] } = service
   // `kept` is the history of earlier versions, oldest first.
-  const [own, replaced] = [view.spec(id, specVersion), kept.find((version) => version.specVersion >= specVersion)]
+  const own = view.spec(id, specVersion)
+  const replaced = kept.find((version) => version.specVersion >= specVersion)
   // A canary that was never promoted does not count.
   if (own === undefined || replaced === undefined || canaryRoleOf(view, service, specVersion) !== undefined) return false
   return kept.some((version) => {

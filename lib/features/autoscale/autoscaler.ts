@@ -75,7 +75,9 @@ export class Autoscaler {
   #decide(services: readonly Service[]): void {
     const { store, clock, usage } = this.#deps
     // `silentNode` names a node whose usage report is missing, if there is one.
-    const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
+    const view = store.view()
+    const nowMs = clock.now()
+    const silentNode = usage.unreported()[0]?.name
     const sleepy: Service[] = []
     for (const service of services) {
       const followed = this.#followed.get(service.id) as ScalingState

@@ -140,7 +140,8 @@ export class CacheBatcher {
         else settle(each, each.op.op === request.ops[at]?.op ? (results[at] as CacheResult) : false)
       }
     } catch (error) {
-      const [kind, { stopping }] = [retryClassOf(error), this.#deps.caller]
+      const kind = retryClassOf(error)
+      const { stopping } = this.#deps.caller
       this.#failure = error
       // `unknown`: the batch may have been applied. Undefined: the error is permanent. Any other class is safe to retry.
       if (kind !== 'unknown') batch.forEach(notRun)

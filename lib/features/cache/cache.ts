@@ -110,7 +110,8 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
     get: async (key, o) => read(await send({ op: 'get', key: scope + checkedKey('cache.get', key) }, limitsOf('cache.get', o))),
     getMany: async (keys, o) => (await sendEach('get', keys, o)).map(read),
     async set(input, data, o) {
-      const [key, limits] = [scope + checkedKey('cache.set', input), limitsOf('cache.set', o, writeOptions)]
+      const key = scope + checkedKey('cache.set', input)
+      const limits = limitsOf('cache.set', o, writeOptions)
       const lifetime = { ...defaultLifetime, ...lifetimeOf('cache.set', o) }
       const value = encodeCacheValue('cache.set', data)
       if (value !== undefined) return await send({ op: 'set', key, value, ...lifetime }, limits)

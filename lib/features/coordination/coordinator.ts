@@ -129,7 +129,9 @@ export class Coordinator {
     duties: {
       list: (o) => this.#list('duties.list', {}, o),
       run: async (name, o) => {
-        const [{ caller }, clock, label] = [this.#deps, callClockOf(this.#deps), labelOf('schedule', name)]
+        const { caller } = this.#deps
+        const clock = callClockOf(this.#deps)
+        const label = labelOf('schedule', name)
         const rest = countdown(clock, headOf('duties.run', o))
         // `cron` returns before the cluster knows the schedule.
         const queued = this.#named.get(name)?.queued ?? Promise.resolve()
@@ -153,7 +155,8 @@ export class Coordinator {
       })
     },
     cron: (name, expression, work, o) => {
-      const [label, { clock }] = [labelOf('schedule', name), this.#deps]
+      const label = labelOf('schedule', name)
+      const { clock } = this.#deps
       rejectBareNumber('cron', o, 'leaseMs')
       rejectUnknownOptions(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
       const timetable = timetableOf(label, expression, o, clock.wallMs())
@@ -322,7 +325,8 @@ export class Coordinator {
   }
 
   #register(work: unknown, offer: DutyOffer): CronRegistration {
-    const [{ label }, { name, kind }] = [offer, offer.wanted]
+    const { label } = offer
+    const { name, kind } = offer.wanted
     if (typeof work !== 'function') throw unexpectedOptionError(label, 'work', 'expected a function', work)
     rejectGenerator(`${label}: work`, work)
     if (this.#stopped !== undefined) throw stoppedError(label)

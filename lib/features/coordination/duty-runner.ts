@@ -266,7 +266,8 @@ export class DutyRunner {
       report?.('refused')
       throw error
     }
-    const [over, unlisten] = [Promise.withResolvers<void>(), whenAborted(signal, () => claim.lost(signal.reason))]
+    const over = Promise.withResolvers<void>()
+    const unlisten = whenAborted(signal, () => claim.lost(signal.reason))
     try {
       await claim.request({ ...wanted, ifFree: false })
       report?.('accepted')

@@ -74,7 +74,9 @@ export class LastWork {
   }
 
   async #runAll(): Promise<void> {
-    const [{ clock, logger }, { signal }, all] = [this.#deps, this.#overdue, [...this.#registered]]
+    const { clock, logger } = this.#deps
+    const { signal } = this.#overdue
+    const all = [...this.#registered]
     // The announcement must not queue behind the work's own writes, or wait while the work blocks the event loop. The await also
     // lets work that calls `stop()` find that the stop has begun.
     const announced = abortable(this.#lease?.expectLastWork('running') ?? Promise.resolve(), signal, 'onStop')

@@ -37,7 +37,8 @@ export async function acquireLock(
   const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
   if (typeof waitMs !== 'number' || !(waitMs >= 0))
     throw unexpectedOptionError(label, 'waitMs', 'expected milliseconds from 0', waitMs)
-  const [clock, { random }] = [callClockOf(deps), deps]
+  const clock = callClockOf(deps)
+  const { random } = deps
   const endMs = clock.now() + waitMs
   const responseTimeoutMs = Math.min(deadlineMs, Math.max(waitMs, responseMsMin))
   const givenUp = new Waits()

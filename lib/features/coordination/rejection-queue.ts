@@ -25,7 +25,8 @@ export class RejectionQueue {
    */
   async enter(signal: AbortSignal): Promise<(outcome: 'accepted' | 'refused') => void> {
     const { clock, random } = this.#deps
-    const [before, settled] = [this.#last, Promise.withResolvers<'accepted' | 'refused' | 'withdrawn'>()]
+    const before = this.#last
+    const settled = Promise.withResolvers<'accepted' | 'refused' | 'withdrawn'>()
     this.#last = before.then(async () => {
       const outcome = await settled.promise
       if (outcome !== 'withdrawn') this.#rejections = outcome === 'accepted' ? undefined : (this.#rejections ?? -1) + 1

@@ -44,7 +44,8 @@ interface GrantStream {
 export async function openLease(deps: HolderDeps, terms: LeaseTerms, stopping: AbortSignal): Promise<LeaseRenewal> {
   const { caller, clock, random } = deps
   for (let opens = 0; opens < opensMax; opens++) {
-    const [sentMs, { node, epoch }] = [clock.now(), deps.self()]
+    const sentMs = clock.now()
+    const { node, epoch } = deps.self()
     const params = { ...terms, nonce: makeId(random), node, ...(epoch !== undefined && { epoch }) }
     const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
     try {

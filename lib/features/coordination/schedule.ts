@@ -35,7 +35,8 @@ export function holdForSchedule(
   // The grant carries the job's history: `sinceMs` is when this schedule was first registered, `repeatMs` is the scheduled time
   // of an interrupted run to repeat, and all times up to `settledMs` were started or skipped.
   return async (runner, claim, { sinceMs, repeatMs, settledMs = 0 }) => {
-    const [{ clock }, { lease, ticket }] = [runner.deps, claim]
+    const { clock } = runner.deps
+    const { lease, ticket } = claim
     /** Times up to here have been started or skipped. */
     let doneMs = Math.floor(lease.wallMs() - (clock.now() - offeredMs))
     doneMs = Math.max(Math.min(doneMs, sinceMs ?? doneMs), settledMs)

@@ -153,7 +153,8 @@ export async function findImagePin(
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the cluster stores images of this name, and nobody has the digest
  */
 async function withDigestChecked(deps: ImageDeps, spec: ServiceSpec, image: string, namespace: string): Promise<ServiceSpec> {
-  const [view, [name = '']] = [deps.store.view(), image.split('@')]
+  const view = deps.store.view()
+  const [name = ''] = image.split('@')
   const shown = taskShownAs(view, namespace, image)
   const own = view.serviceByName(spec.name, namespace)?.spec.task
   if (own?.image === image && own.localImage === undefined) return spec
@@ -177,7 +178,8 @@ async function withDigestChecked(deps: ImageDeps, spec: ServiceSpec, image: stri
  * none, or disagree, the spec is returned unchanged.
  */
 export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespace }: PinCall): Promise<ServiceSpec> {
-  const [{ engines, store }, { image }] = [deps, spec.task]
+  const { engines, store } = deps
+  const { image } = spec.task
   if (image === undefined || isPinned(spec.task)) return spec
   const owner = scopedIn(store.view(), namespace)
   const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task)).slice(0, enginesQueriedMax)

@@ -142,7 +142,8 @@ function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): 
 function encodedQuery(name: string, message: unknown): Uint8Array {
   const copied = copyPlain(message)
   if (copied.ok) return encodePlain(copied.value)
-  const [text, size] = [`machine ${name}: the query cannot be serialized because it ${copied.reason}`, copied.sizeBytes]
+  const text = `machine ${name}: the query cannot be serialized because it ${copied.reason}`
+  const size = copied.sizeBytes
   if (size > messageBytesMax) throw new SkeinError('ERR_SKEIN_TOO_LARGE', text, { what: 'query', size, limit: messageBytesMax })
   throw invalidOption('message', `${text}; ${plainDataHint}`, undefined)
 }

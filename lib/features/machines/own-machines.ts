@@ -157,7 +157,8 @@ export class OwnMachines {
 
   /** True if the copy has seen a machine or a namespace that was removed since. Also records the ids that it sees first. */
   #isObsolete(entry: Entry): boolean {
-    const [view, { name }] = [this.#attached?.store.view(), entry.copy]
+    const view = this.#attached?.store.view()
+    const { name } = entry.copy
     if (view === undefined) return false
     const [namespaceId, machineId] = [view.namespace(tenantOf(name) ?? defaultNamespace)?.id, view.machines.get(name)?.id]
     entry.namespaceId ??= namespaceId
@@ -167,7 +168,9 @@ export class OwnMachines {
 
   /** Never throws, because the store's listeners call it. */
   #make(name: string): MachineCopy | undefined {
-    const [make, tenant, view] = [this.#makers.get(plainName(name)), tenantOf(name), this.#attached?.store.view()]
+    const make = this.#makers.get(plainName(name))
+    const tenant = tenantOf(name)
+    const view = this.#attached?.store.view()
     if (make === undefined || view === undefined || (tenant !== undefined && view.namespace(tenant) === undefined))
       return undefined
     try {

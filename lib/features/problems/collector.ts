@@ -122,7 +122,8 @@ export class ProblemCollector {
    */
   #unresponsivePredicate(): (node: Node) => boolean {
     const { node: self, membership, voters } = this.#deps
-    const [{ all, responsive }, { isLed }] = [voters(), this]
+    const { all, responsive } = voters()
+    const { isLed } = this
     return ({ id, raftId = 0 }) => {
       if (id === self) return false
       if (all.includes(raftId) && !responsive.has(raftId)) return true
@@ -132,7 +133,10 @@ export class ProblemCollector {
 
   #find(): readonly DatedProblem[] {
     const { clock, store, node: self, load, pendingReason, waitsFor, voters, usage } = this.#deps
-    const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#unresponsivePredicate()]
+    const view = store.view()
+    const nowMs = store.time.peek()
+    const wallMs = clock.wallMs()
+    const isSilent = this.#unresponsivePredicate()
     const { all } = voters()
     // A link outlives a frozen peer for a while, so the count of links is too high.
     const silent = [...view.nodes()].filter((node) => all.includes(node.raftId ?? 0) && isSilent(node))

@@ -26,9 +26,12 @@ const leaderResponseMs = 3_000
 const electionTimeoutsToWait = 3
 
 export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemMethods> {
-  const [{ store }, { submit, once }] = [deps, deps.writer]
+  const { store } = deps
+  const { submit, once } = deps.writer
   const present = (): Webhook | null => {
-    const [record, spec, failure] = [store.view().webhook(), monitor.spec(), monitor.collector.webhookFailure]
+    const record = store.view().webhook()
+    const spec = monitor.spec()
+    const failure = monitor.collector.webhookFailure
     if (record === undefined) return null
     const url = spec === undefined ? '' : withoutPassword(spec.url)
     return { url, isSigned: spec?.secret !== undefined, updatedAt: new Date(record.updatedAtMs), ...(failure && { failure }) }

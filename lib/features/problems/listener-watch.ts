@@ -59,7 +59,8 @@ export class ListenerWatch {
   }
 
   #isDue(view: StoreView, { id, specVersion }: Service, problems: ReadonlySet<string>): boolean {
-    const [{ clock, usage }, { state, atMs }] = [this.#deps, this.of(id)]
+    const { clock, usage } = this.#deps
+    const { state, atMs } = this.of(id)
     if (this.#probing.has(id) || Math.abs(clock.wallMs() - atMs) < probeIntervalMs[state]) return false
     // MySQL and sshd ban a host for empty connections, so a port without a route is tried only after a failure.
     const hasFailed = state === 'refused' || problems.has(`listener/${id}`) || (usage.lastRequests(id)?.atMs ?? 0) > atMs
@@ -73,14 +74,17 @@ export class ListenerWatch {
     this.#probing.add(id)
     for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) responses.push(...(await this.#sendProbe(view, task)))
     this.#probing.delete(id)
-    const [before, atMs, why] = [this.of(id), this.#deps.clock.wallMs(), responses[0]?.problem]
+    const before = this.of(id)
+    const atMs = this.#deps.clock.wallMs()
+    const why = responses[0]?.problem
     if (isAccepted()) this.#results.set(id, { state: 'accepted', atMs })
     else if (why === undefined || responses.some(({ isUnknown }) => isUnknown)) this.#results.set(id, { state: 'unknown', atMs })
     else this.#results.set(id, { state: 'refused', atMs, why, sinceMs: before.state === 'refused' ? before.sinceMs : atMs })
   }
 
   async #sendProbe(view: StoreView, task: Task): Promise<readonly NodeProxyResponse[]> {
-    const [node, ports] = [view.node(task.node ?? ''), portsToProbe(view.spec(task.service, task.specVersion))]
+    const node = view.node(task.node ?? '')
+    const ports = portsToProbe(view.spec(task.service, task.specVersion))
     if (node === undefined || node.state === 'down' || isFailing(task)) return []
     return await Promise.all(ports.map((port) => this.#deps.proxies.call(node, { type: 'probe', task: taskId(task), port })))
   }

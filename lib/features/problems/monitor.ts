@@ -135,7 +135,8 @@ export class ProblemMonitor {
   }
 
   async #open(receiver: string): Promise<WebhookReporter> {
-    const [{ clock, store, storage, node, cluster, logger, leading, term }, { collector }] = [this.#deps, this]
+    const { clock, store, storage, node, cluster, logger, leading, term } = this.#deps
+    const { collector } = this
     const { WebhookReporter: Reporter } = await import('./webhook/reporter.js')
     const deps = {
       clock,

@@ -26,11 +26,13 @@ const resolvedShare = 0.9
 
 export function* findShortMemory({ view, memory: managers, voterIds = [], isSilent }: ProblemContext): Generator<FoundProblem> {
   for (const node of view.managerNodes()) {
-    const [{ id, name, raftId = 0 }, memory] = [node, managers?.of(node.id)]
+    const { id, name, raftId = 0 } = node
+    const memory = managers?.of(node.id)
     if (memory === undefined || node.state === 'down' || isSilent(node)) continue
     const [use, isVoter] = [memoryUse(footprintOf(view), memory), voterIds.includes(raftId)]
     if (use.ratio >= warningRatio) {
-      const [isFull, isExcluded] = [isVoter && use.ratio >= fullRatio, !isVoter && managers?.fitOf(id) === 'too-small']
+      const isFull = isVoter && use.ratio >= fullRatio
+      const isExcluded = !isVoter && managers?.fitOf(id) === 'too-small'
       const effect = isFull ? 'writes that add data are refused' : 'at the limit, writes that add data will be refused'
       yield {
         id: `dataMemory/${id}`,

@@ -66,7 +66,8 @@ export function* findPorts(context: ProblemContext): Generator<FoundProblem> {
 }
 
 export function endOfPorts(context: ProblemContext, subject: string): ProblemOutcome {
-  const [{ view, load }, [id, name]] = [context, headOf(subject)]
+  const { view, load } = context
+  const [id, name] = headOf(subject)
   return nodeOutcome(context, id, (node) => {
     const ports = load(id)?.closedPorts
     const entry = entryFor(name, ports)
@@ -109,7 +110,8 @@ export function unreachableServiceProblem(presented: PublicService, closedPorts:
 }
 
 export function notListeningProblem({ listeningOf }: ProblemContext, presented: PublicService): FoundProblem | undefined {
-  const [{ id, name, running }, result] = [presented, listeningOf(presented.id)]
+  const { id, name, running } = presented
+  const result = listeningOf(presented.id)
   if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
   return {
     id: `listener/${id}`,

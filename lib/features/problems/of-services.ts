@@ -87,7 +87,9 @@ function rolloutProblem(
   service: Service,
   { name, rollout: presentedRollout, gate, why = '', running }: PublicService,
 ): FoundProblem | undefined {
-  const [common, subject, { rollout }] = [commonFields(service, 'rollout'), qualifiedName(service, name), service]
+  const common = commonFields(service, 'rollout')
+  const subject = qualifiedName(service, name)
+  const { rollout } = service
   const logsHint = (task: string | undefined): string =>
     task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
   const hasNoRunningTask = running === 0 && service.spec.mode?.job === undefined
@@ -172,7 +174,9 @@ function jobProblem(
   { name, job, gate, why }: PublicService,
 ): FoundProblem | undefined {
   if (job === undefined || gate?.state === 'failed') return undefined
-  const [common, subject, { runs = [], skipped }] = [commonFields(service, 'job'), qualifiedName(service, name), service]
+  const common = commonFields(service, 'job')
+  const subject = qualifiedName(service, name)
+  const { runs = [], skipped } = service
   const failures = runs
     .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)
     .filter(({ state }) => state === 'failed' || state === 'timed-out')

@@ -34,11 +34,13 @@ export function errorRateProblem(
   presented: PublicService,
   nodeProblems: ReadonlyMap<string, FoundProblem>,
 ): FoundProblem | undefined {
-  const [{ view }, { id, spec }] = [context, service]
+  const { view } = context
+  const { id, spec } = service
   const sample = recentErrors(context, id) ?? lastErrors(context, presented)
   if (sample === undefined) return undefined
   // The counts come from rates. Round them first, so that the share is one that whole requests can have.
-  const [errors, { agoMs }] = [Math.round(sample.errors), sample]
+  const errors = Math.round(sample.errors)
+  const { agoMs } = sample
   const requests = Math.max(errors, Math.round(sample.requests))
   const share = errors / requests
   const hosts = [...new Set(spec.routes?.flatMap(({ host }) => host ?? []))]
@@ -83,7 +85,9 @@ function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: Publi
   // after it. With `isMixed`, successes came in the same report as the last failure, so their order is unknown.
   const last = lastRequestsOf(presented.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
-  const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
+  const requests = last.failed + last.served
+  const errors = last.failed
+  const agoMs = wallMs - last.atMs
   const retentionMs = last.isMixed || ingressPortNamesOf(presented).length === 0 ? idleMs : unknownMsMax
   return errors >= shareOfErrors.ofFew * requests && agoMs < retentionMs && !isSwitchedOff(presented)
     ? { requests, errors, agoMs }
@@ -93,7 +97,8 @@ function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: Publi
 /** Decides whether the problem has really recovered once it is no longer detected. */
 export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, (presented) => {
-    const [{ requests, errors }, last] = [context.requestsOf(id), context.lastRequestsOf(id)]
+    const { requests, errors } = context.requestsOf(id)
+    const last = context.lastRequestsOf(id)
     const isLow = Math.round(errors) <= shareOfErrors.warning * requests
     // A busy site may never have a moment without any error.
     if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered

@@ -91,7 +91,8 @@ export class OpenProblems {
   }
 
   #checkResolution(context: ProblemContext, open: OpenProblem): readonly DatedProblem[] {
-    const [{ problem }, outcome] = [open, outcomeFor(context, open, this.#endings)]
+    const { problem } = open
+    const outcome = outcomeFor(context, open, this.#endings)
     if (outcome.is === 'unknown') {
       this.#sinceMs.set(problem.id, problem.sinceMs)
       return [{ ...problem, unknown: outcome.why, ...(outcome.cause && { causes: [outcome.cause] }) }]
@@ -107,7 +108,8 @@ function outcomeFor(
   { problem, foundAtMs }: OpenProblem,
   endings: Record<ProblemTopic, ResolutionCheck>,
 ): ProblemOutcome {
-  const [[topic, subject], absentMs] = [headOf(problem.id), context.nowMs - foundAtMs]
+  const [topic, subject] = headOf(problem.id)
+  const absentMs = context.nowMs - foundAtMs
   if (!Object.hasOwn(endings, topic)) return closedBecause("the leader's release has no such check")
   const outcome = endings[topic as ProblemTopic](context, subject, problem.sinceMs)
   if (outcome.is === 'unknown' && absentMs >= unknownMsMax)

@@ -77,7 +77,8 @@ export class JobAdder {
   }
 
   #enqueue(addition: JobAddition, after: PendingAddition['after']): Promise<Added> {
-    const [{ clock }, { items, bytes, isAlone, head }] = [this.#deps, addition]
+    const { clock } = this.#deps
+    const { items, bytes, isAlone, head } = addition
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined
       const settle: PendingAddition['settle'] = (outcome) => {

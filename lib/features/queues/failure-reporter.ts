@@ -76,7 +76,8 @@ export class FailureReporter {
     thrown: unknown,
     isDead: boolean,
   ): Promise<void> {
-    const [{ warn, onFailed }, text] = [this.#deps, errorText(thrown)]
+    const { warn, onFailed } = this.#deps
+    const text = errorText(thrown)
     warn(
       isDead ? 'dead' : 'failed',
       id,

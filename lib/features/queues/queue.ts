@@ -83,7 +83,9 @@ export function createQueue<Data = unknown, Result = unknown>(
   rejectUnknownOptions(label, defaults, defaultOptions)
   /** Called only to validate the defaults. */
   newJobOf(label, undefined, {}, defaults, 'id')
-  const [{ queues }, adder, results] = [cluster, new JobAdder(holder.deps, name), new JobResults(holder, name)]
+  const { queues } = cluster
+  const adder = new JobAdder(holder.deps, name)
+  const results = new JobResults(holder, name)
   const [addLabel, manyLabel, prepareLabel] = [`${label}: add`, `${label}: addMany`, `${label}: prepare`]
   const { namespace, caller } = holder.deps
 
@@ -136,10 +138,8 @@ export function createQueue<Data = unknown, Result = unknown>(
       bytes,
     })
     return jobs.map(([id], at): AddedJob<Result> => {
-      const [state, added] = [
-        news[at],
-        { queue: name, id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) },
-      ]
+      const state = news[at]
+      const added = { queue: name, id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) }
       if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state, onWarning)
       return typeof state === 'string' ? { ...added, existingState: state } : added
     })

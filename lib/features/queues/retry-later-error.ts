@@ -47,7 +47,8 @@ export class RetryLaterError extends Error {
     if (o?.delayMs === undefined && o?.after === undefined)
       throw unexpectedOptionError(label, 'delayMs', 'expected a time or jobs, as in { delayMs: 30_000 } or { after: [job] }', o)
     rejectUnknownOptions(label, o, ['delayMs', 'data', 'cause', ...waitOptions])
-    const [delayMs, { cause }] = [numberOf(label, 'delayMs', o.delayMs, 0), o]
+    const delayMs = numberOf(label, 'delayMs', o.delayMs, 0)
+    const { cause } = o
     const step: Step = { data: o.data === undefined ? undefined : dataOf(label, o.data), wait: waitOf(label, o), cause }
     super(
       `the handler put the job off ${step.wait ? 'until other jobs have finished' : `for ${delayMs} ms`}`,
@@ -74,7 +75,8 @@ export function isRetryLater(error: unknown): error is RetryLaterError {
  */
 export function postponementOf(error: RetryLaterError, keys: KeyChanges | undefined, namespace: string | undefined): End {
   const { data, wait, cause } = (error as { readonly [stepOf]?: Step })[stepOf] ?? {}
-  const [graph, stack] = [graphOf(label, namespace, [wait]), cause === undefined ? undefined : stackText(cause)]
+  const graph = graphOf(label, namespace, [wait])
+  const stack = cause === undefined ? undefined : stackText(cause)
   const end: End = {
     outcome: 'released',
     delayMs: error.delayMs,

@@ -191,7 +191,8 @@ export class WorkerSession {
     this.#isWoken = false
     this.#owesExchange = false
     this.#taking = take
-    const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#exchangeCount++}`]
+    const { queue } = this.#deps
+    const turn = `${this.id}.${this.#exchangeCount++}`
     try {
       const { mayBlock } = this
       const request = {
@@ -248,7 +249,8 @@ export class WorkerSession {
   }
 
   #reportLate(reports: readonly Report[]): void {
-    const [{ reportLate, failures, clock }, ends] = [this.#deps, reports.map(({ end }) => end)]
+    const { reportLate, failures, clock } = this.#deps
+    const ends = reports.map(({ end }) => end)
     // Steps are sent apart, because a cluster that cannot store them yet would reject the completions with them.
     void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
     void reportLate(ends.filter(isStep))
@@ -280,7 +282,8 @@ export class WorkerSession {
   }
 
   readonly #onAttemptEnded = (attempt: JobAttempt, ending: AttemptOutcome): void => {
-    const [id, { items, bytes }] = [attempt.taken[0], weightOfChanges(ending)]
+    const id = attempt.taken[0]
+    const { items, bytes } = weightOfChanges(ending)
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)
     this.#hung.delete(attempt)

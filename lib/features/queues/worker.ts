@@ -142,11 +142,9 @@ export class JobWorker {
 
   /** Resolves when the worker needs another lease, or when this one has ended or the worker stops, and its attempts are over. */
   async #serve(lease: HeldLease, choice: ChosenLease): Promise<void> {
-    const [{ clock }, session, retired] = [
-      this.#deps,
-      new WorkerSession(this.#deps, lease, choice),
-      Promise.withResolvers<void>(),
-    ]
+    const { clock } = this.#deps
+    const session = new WorkerSession(this.#deps, lease, choice)
+    const retired = Promise.withResolvers<void>()
     const retire = (): void => {
       session.retire()
       retired.resolve()
@@ -168,7 +166,10 @@ export class JobWorker {
 
   /** Passes the leader's notices on until the session is done. */
   async #follow(session: WorkerSession, { wasBlocked }: ChosenLease, receive: (notice: WorkerNotice) => void): Promise<void> {
-    const [{ deps }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#settings, session, new AbortController()]
+    const { deps } = this.#holder
+    const { queue, concurrency } = this.#settings
+    const { lease } = session
+    const done = new AbortController()
     this.#sessions.add(session)
     // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
     void session.done.then(() => done.abort())
@@ -197,7 +198,8 @@ export class JobWorker {
   }
 
   #warn(kind: string, id: string | undefined, message: string, stack?: string): void {
-    const [{ clock, logger }, { queue }] = [this.#holder.deps, this.#settings]
+    const { clock, logger } = this.#holder.deps
+    const { queue } = this.#settings
     const last = this.#warned.get(kind)
     if (last !== undefined && clock.now() < last.atMs + warnEveryMs) return void last.leftOut++
     this.#warned.set(kind, { atMs: clock.now(), leftOut: 0 })

@@ -38,7 +38,8 @@ export async function restoreVolume(
       ignored: ['outsideLinks'],
     },
   )
-  const [{ as: _, ...o }, newName] = [options, options.as]
+  const { as: _, ...o } = options
+  const newName = options.as
   const signal = o.signal ?? source.signal
   if (newName !== undefined) await rejectUsedName(deps, newName, { ...o, signal })
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
@@ -103,7 +104,8 @@ async function rejectUsedName({ cluster }: ClientDeps, name: string, { force, si
 
 /** No transfer is recorded for project files, so the result only describes what was done. */
 async function restorePath(deps: ClientDeps, run: OpenedBackup, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
-  const [{ path, archive }, startedAt] = [files, new Date(deps.clock.wallMs())]
+  const { path, archive } = files
+  const startedAt = new Date(deps.clock.wallMs())
   skippedBackupWarnings(run).forEach(warnerOf(o, 'backup'))
   const { node, isWritten } = await restoreFiles(deps, run, files, {
     to: o.to,

@@ -314,7 +314,9 @@ export class AcmeController {
 
   async #write(subject: string, pem: string): Promise<void> {
     const { store, random, seal, acme } = this.#deps
-    const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [acmeDirectoryLabel]: acme?.directory ?? '' }]
+    const id = makeId(random)
+    const name = acmeSecretName(subject)
+    const labels = { [acmeDirectoryLabel]: acme?.directory ?? '' }
     const old = store.view().secretByName(name)
     const routes: readonly ServedRoute[] = [...allRoutes(store.view()), ...servedRoutes(store.view())]
     const users = new Set(

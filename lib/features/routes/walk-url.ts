@@ -60,7 +60,8 @@ function pathStep(step: PathStep['step'], state: PathStep['state'], what: string
 export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
   const { view, proxies, visibility } = deps
   const served = servedRoutes(view)
-  const [seen, routes] = [namespaceView(view, visibility), served.filter(({ service }) => canSee(visibility, service))]
+  const seen = namespaceView(view, visibility)
+  const routes = served.filter(({ service }) => canSee(visibility, service))
   const { scheme, host, port, path } = target
   // A certificate serves all routes of its host, whichever namespace has it.
   const [index, fullIndex] = [new RouteIndex(routes), new RouteIndex(served)]

@@ -65,7 +65,9 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
 }
 
 function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemory {
-  const [services, removed, releases] = [servicesOfStack(view, of), removedSpecsOf(view, of), view.releasesOf(of)]
+  const services = servicesOfStack(view, of)
+  const removed = removedSpecsOf(view, of)
+  const releases = view.releasesOf(of)
   const last = new Map(presentSpecsOf(view, of))
   const prepared = pendingImagesOf(view, of).map((each) => ({ ...each, isPrepared: true }) as const)
   for (const release of releases.toReversed()) for (const spec of specsOf(view, release)) last.getOrInsert(spec.name, spec)

@@ -110,7 +110,8 @@ function usesOf(view: StoreView, of: StackIdentity, nowMs: number): readonly Use
     const { outcome } = evaluateRelease(view, release, nowMs)
     for (const entry of release.services) {
       const spec = view.releasedSpec(release, entry.digest)
-      const [pin, { worked, undone }] = [spec && pinOf(spec), marksOf(release, entry)]
+      const pin = spec && pinOf(spec)
+      const { worked, undone } = marksOf(release, entry)
       const isSelected = release.selection?.includes(entry.name) ?? true
       const isGood = worked || (isSelected && (outcome === 'succeeded' || outcome === 'under-way'))
       const verdict = !isGood ? 'rejected' : undone ? 'undone' : 'good'

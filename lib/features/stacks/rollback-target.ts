@@ -59,7 +59,8 @@ export function rollbackTargetOf(
 /** The operations that follow a rollback's write of a service, and count its finished work as complete. */
 export function finishedWorkOps(view: StoreView, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const { run, rollbackTo } = releasesOfStack(view, { spec, namespace }).at(-1) ?? {}
-  const [of, step] = [stackOf({ spec, namespace }), rollbackTo === undefined ? undefined : nextStep(run)]
+  const of = stackOf({ spec, namespace })
+  const step = rollbackTo === undefined ? undefined : nextStep(run)
   if (of === undefined || (step?.type !== 'write' && step?.type !== 'retry') || step.name !== spec.name) return []
   const target = markedReleases(view, of).find(({ number }) => number === rollbackTo)
   if (target === undefined || !skipsWork(view, target, spec)) return []

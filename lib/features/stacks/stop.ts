@@ -31,7 +31,9 @@ type Options = StackServicesOptions | undefined
 
 export async function stopStack(deps: ClientDeps, stack: string, o: Options): Promise<StackServicesResult> {
   const { flow, wait, read, callFor } = begin(deps, 'stacks.stop', stack, o)
-  const [changed, done, outcomes] = [[] as string[], new Set<string>(), [] as GoalOutcome[]]
+  const changed = [] as string[]
+  const done = new Set<string>()
+  const outcomes = [] as GoalOutcome[]
   // The stack is read for each wave, because a release may create services until the first stop cancels it.
   for (;;) {
     const { chosen } = await read()

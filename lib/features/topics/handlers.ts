@@ -56,7 +56,8 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
 
   inherit(backlogs: readonly LabelledBacklog<RelayLabel, RelayedMessage>[]): void {
     for (const { label, backlog } of backlogs) {
-      const [{ namespace }, relay] = [label, new TopicRelay(this.#deps.clock, label.term, backlog)]
+      const { namespace } = label
+      const relay = new TopicRelay(this.#deps.clock, label.term, backlog)
       if (namespace === undefined) this.#ofDefault = relay
       else {
         this.#ofTenants.set(namespace.name, { namespace, relay })

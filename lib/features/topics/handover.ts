@@ -86,7 +86,8 @@ export class BacklogHandover<State extends Backlogs> {
    * relayed messages meanwhile.
    */
   async page({ term, version, page }: MethodParams<HandoverMethod>): Promise<BacklogPage | null> {
-    const [{ store }, own] = [this.#deps, this.#terms.get(term - 1)]
+    const { store } = this.#deps
+    const own = this.#terms.get(term - 1)
     if (own === undefined) return null
     await own.inherited
     const isComplete = await this.#until(() => own.cancelExpiry !== undefined && store.appliedIndex >= version)
@@ -123,7 +124,9 @@ export class BacklogHandover<State extends Backlogs> {
 
   async #fetch(term: number): Promise<readonly BacklogPage[]> {
     const { clock, store, forward } = this.#deps
-    const [from, version, endMs] = [this.#predecessor, store.appliedIndex, clock.now() + fetchMs]
+    const from = this.#predecessor
+    const version = store.appliedIndex
+    const endMs = clock.now() + fetchMs
     const pages: BacklogPage[] = []
     if (from === undefined) return pages
     while (clock.now() < endMs) {

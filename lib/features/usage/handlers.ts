@@ -108,7 +108,9 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
   const unreported = deps.usage.unreported().map(({ id }) => id)
   const items = tasks.map((task) => {
     const record = view.service(task.service)
-    const [id, name, on] = [taskId(task), taskName(view, task), task.node ?? '']
+    const id = taskId(task)
+    const name = taskName(view, task)
+    const on = task.node ?? ''
     const names = { id, name, ...inNamespace(task.namespace), service: task.service, node: on }
     return { names: { ...names, nodeName: view.node(on)?.name ?? on }, isCounted: record && isProxied(view, record) }
   })
@@ -175,7 +177,8 @@ async function historyOf(deps: Deps, of: { service?: string; stack?: string; nod
 }
 
 function subjectOf({ store }: Deps, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
-  const [seen, { stack }] = [namespaceView(store.view(), context), of]
+  const seen = namespaceView(store.view(), context)
+  const { stack } = of
   if (of.service !== undefined) return { services: [findService(seen, of.service).id] }
   if (of.node !== undefined) {
     if (context.principal.key?.namespace === undefined) return { services: [], node: findNode(store.view(), of.node).id }

@@ -224,7 +224,8 @@ export class UsageWatch {
 
   /** CPU use and requests are averages over the step. Memory is the value at its end. */
   #record(step: number, spanMs: number, nowMs: number): void {
-    const [view, { services, nodes }] = [this.#deps.view(), this.#table.takeIntegrals(nowMs)]
+    const view = this.#deps.view()
+    const { services, nodes } = this.#table.takeIntegrals(nowMs)
     const memory = { services: new Map<string, number | undefined>(), nodes: new Map<string, number | undefined>() }
     for (const { node, service, row } of this.#table.rows(nowMs)) {
       memory.services.set(service, addKnown(memory.services.get(service), totalOf(row, 'memoryBytes')))

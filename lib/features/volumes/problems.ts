@@ -76,7 +76,8 @@ export function* findStuckTransfers({ view, nowMs }: ProblemContext, passes: Wor
   for (const { id, forMs } of passes.stuck()) {
     const transfer = view.transfer(id)
     if (transfer === undefined) continue
-    const [{ kind, names, to }, ends] = [transfer, endsOf(transfer)]
+    const { kind, names, to } = transfer
+    const ends = endsOf(transfer)
     yield {
       id: `volume/${names[0]}/${kind}`,
       kind: 'volume',

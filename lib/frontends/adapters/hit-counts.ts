@@ -53,7 +53,8 @@ export class HitCounts {
   }
 
   decrement(client: string): Promise<void> {
-    const [{ kv }, key] = [this.#keys, this.#keys.keyOf(client)]
+    const { kv } = this.#keys
+    const key = this.#keys.keyOf(client)
     return this.#keys.serially(key, async (remaining) => {
       const rejected = this.#rejected.get(key)
       if (rejected !== undefined && rejected.count > 0 && rejected.endMs > systemClock.wallMs()) return void rejected.count--

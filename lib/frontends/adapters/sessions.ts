@@ -73,7 +73,8 @@ export class StoredSessions {
     revise: SessionUpdater,
     remaining: RemainingDeadline,
   ): Promise<'written' | 'unchanged' | 'refused' | 'conflict'> {
-    const [{ kv }, live] = [this.#keys, unlessExpired(record)]
+    const { kv } = this.#keys
+    const live = unlessExpired(record)
     const revised = revise(live)
     if (revised === undefined) return 'refused'
     // Undefined if no write is needed, because only the expiry has moved, by less than a tenth of the lifetime.

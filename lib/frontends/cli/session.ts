@@ -131,7 +131,8 @@ export class CliSession implements AsyncDisposable {
     const ssh = chosenContext(this.deps, this.options)?.ssh
     if (ssh === undefined) return await this.deps.connect(url, o)
     const { connectThroughSsh } = await import('../servers/tunnel.js')
-    const [{ targets, config: sshConfig }, mayPrompt] = [ssh, this.deps.isTyped]
+    const { targets, config: sshConfig } = ssh
+    const mayPrompt = this.deps.isTyped
     return await connectThroughSsh({ connect: url, targets, sshConfig, mayPrompt, signal: o.signal })
   }
 

@@ -158,7 +158,8 @@ async function addTo(
   run: Prepared & { readonly founding: BootstrapBackup | undefined; readonly failures: ReadonlyMap<string, unknown> },
   o: AddOptions,
 ) {
-  const [{ build, planInput, founding, failures }, { targets, firewall = true }] = [run, o]
+  const { build, planInput, founding, failures } = run
+  const { targets, firewall = true } = o
   // A server of the context that was emptied or removed is only added when it is named.
   const isListed = ({ info }: InspectedServer) => info.identity?.cluster === cluster?.id && isMember(info, cluster)
   const servers = distinct.filter((server) => targets.includes(server.info.target) || isListed(server))

@@ -51,7 +51,8 @@ export function nodeSource(host: Host, { node, nodeMirror, nodeSha256 }: NodeOpt
   if (node !== undefined) return { type: 'file', from: node, ...custom }
   const copy = nodeMirror === undefined ? copySource(host) : undefined
   if (copy !== undefined) return copy
-  const [{ version }, arch] = [pinnedNode, archOf(host) ?? 'x64']
+  const { version } = pinnedNode
+  const arch = archOf(host) ?? 'x64'
   const from = `${(nodeMirror ?? officialMirror).replace(/\/$/, '')}/v${version}/node-v${version}-linux-${arch}.tar.gz`
   return {
     type: 'download',

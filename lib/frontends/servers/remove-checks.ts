@@ -59,7 +59,8 @@ export async function checkDrain(client: Client, { target, node }: LeavingServer
     return []
   })
   for (const plan of plans) {
-    const [name, { unplaced, steps }] = [qualifiedName(plan, plan.name), plan]
+    const name = qualifiedName(plan, plan.name)
+    const { unplaced, steps } = plan
     result.services.push(name)
     // Data in an image's own VOLUME, such as a `database`, moves with the drain. `removalBlockers` covers named volumes.
     const { data = [], refusal } = plan

@@ -42,7 +42,8 @@ export function planEnsure(
   // `ensured` holds the remembered digests, and the replica count of the last ensured spec.
   const known = service?.ensured?.digests ?? []
   if (known.includes(digest)) return { type: 'leave' }
-  const [current, past] = [service === undefined ? [] : shapesOf(service.spec), earlier.flatMap(shapesOf)]
+  const current = service === undefined ? [] : shapesOf(service.spec)
+  const past = earlier.flatMap(shapesOf)
   const isKnown = (each: string): boolean => known.some((entry) => entry.startsWith(each))
   const isCurrent = current.includes(shape)
   if (!isCurrent && (isKnown(shape) || past.includes(shape))) return { type: 'leave' }

@@ -43,7 +43,9 @@ function unescaped(bytes: string): string {
  * Unpacking over the old files would leave behind those that tasks have deleted, such as a database's journal.
  */
 export function bringBackCommand(folder: string, binding: string, namespace?: string): string {
-  const [archive, content, parent] = ['skein-export.tar', 'skein-content', posix.dirname(folder)]
+  const archive = 'skein-export.tar'
+  const content = 'skein-content'
+  const parent = posix.dirname(folder)
   const unpack = `tar -xpf ${archive} --numeric-owner`
   const holdsProject = /^[./]+$/.test(folder)
   return [

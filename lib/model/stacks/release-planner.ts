@@ -339,7 +339,9 @@ export class ReleasePlanner {
    * on other changes, and so cannot go first.
    */
   #volumeMoveOf(spec: ServiceSpec) {
-    const [{ name }, claimed, wanted] = [spec, this.initialClaims(spec.name), this.wanted(spec.name)]
+    const { name } = spec
+    const claimed = this.initialClaims(spec.name)
+    const wanted = this.wanted(spec.name)
     const volumes = claimed.volumes.filter((volume) => !wanted.volumes.includes(volume))
     const successors = volumes.length === 0 ? [] : this.#successorsOf(name, { ...noClaims, volumes })
     const needsOthers = (): boolean =>

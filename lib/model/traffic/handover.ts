@@ -114,7 +114,8 @@ export function withOutgoingRoutes(next: ServiceSpec, routes: readonly Route[]):
   const findWider = routeFinder(next.routes ?? [])
   const served = routes.flatMap((route) => {
     if (withRoutes(next, [route]) !== undefined) return route
-    const [{ port: _gone, ...rest }, wider] = [route, findWider(routeKey(route))]
+    const { port: _gone, ...rest } = route
+    const wider = findWider(routeKey(route))
     return wider === undefined ? [] : { ...rest, ...(wider.port !== undefined && { port: wider.port }) }
   })
   return plusRoutes(next, served)

@@ -103,7 +103,9 @@ export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, so
  * route for each guarded path below it.
  */
 export function withNewGuards(added: Route, was: readonly Route[] = [], now: readonly Route[] = []): readonly Route[] {
-  const [findBefore, find, own] = [routeFinder(was), routeFinder(now), added.path ?? '/']
+  const findBefore = routeFinder(was)
+  const find = routeFinder(now)
+  const own = added.path ?? '/'
   const newGuardsOf = (routes: readonly Route[]): Partial<Route> => {
     const entries = routes.flatMap((route) =>
       guardsOf(route).flatMap((guard) =>

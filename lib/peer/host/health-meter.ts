@@ -55,7 +55,9 @@ export class HealthMeter {
     const { totalMs, diskMs } = this.#sync ?? {}
     // While the event loop lags, the lag in the same report explains a long sync time. Otherwise report only the disk's share.
     const syncMs = isLagging({ sustainedLagMs: lag.sustainedMs, syncMs: totalMs }) ? totalMs : diskMs
-    const [diskFreeBytes, passes, ends] = [this.#diskFreeBytes, datagrams(), certificate()?.notAfterMs]
+    const diskFreeBytes = this.#diskFreeBytes
+    const passes = datagrams()
+    const ends = certificate()?.notAfterMs
     return {
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
       ...(syncMs !== undefined && { syncMs: Math.ceil(syncMs) }),

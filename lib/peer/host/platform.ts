@@ -14,7 +14,8 @@ export function platformReader(clock: Pick<Clock, 'now'>): () => Platform {
   let last: { readonly atMs: number; readonly platform: Platform } | undefined
   return () => {
     if (last === undefined || clock.now() - last.atMs >= loadPeriodMs) {
-      const [{ node, bun, deno }, mtu] = [process.versions, readMtu()]
+      const { node, bun, deno } = process.versions
+      const mtu = readMtu()
       // Bun and Deno report the Node version that they imitate.
       last = { atMs: clock.now(), platform: { ...(!bun && !deno && { nodeVersion: node }), ...(mtu && { mtu }) } }
     }

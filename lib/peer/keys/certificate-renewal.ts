@@ -123,7 +123,8 @@ export class CertificateRenewer {
    */
   async #nextKeys(): Promise<KeyPair> {
     const { credentials, clock, isLockedOut, mayBeCopy } = this.#deps
-    const [{ certificate }, { own }] = [credentials, credentials.state]
+    const { certificate } = credentials
+    const { own } = credentials.state
     if (certificate === undefined || own === undefined) return await makeKeyPair()
     const isRoutine = !this.#isRequested && credentials.isOfNewestRoot
     const keepsKey = isLockedOut?.() || (isRoutine && (mayBeCopy || !isKeyDue(certificate, clock.wallMs())))

@@ -57,10 +57,8 @@ export async function bootstrapFromOffsiteBackup(
   founding: RunFounding,
 ): Promise<RestoredCluster> {
   const { dir, name, url, key, facts, skipCompletedJobs } = founding
-  const [file, marker] = [
-    join(dir, restoreMarkerFile),
-    { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs },
-  ]
+  const file = join(dir, restoreMarkerFile)
+  const marker = { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs }
   await openStateDir(dir)
   await preservingOwner(dir, () => writeFileAtomic(file, JSON.stringify(marker)))
   const founder = { dir, name, keyOf: async () => key, run: facts, skipCompletedJobs }

@@ -141,11 +141,9 @@ export async function bootstrapFromBackup(
     const head = readHead(line, file)
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
     // `found` queues the blob parts that are decrypted but not yet written. `copies` names all blob files seen so far.
-    const [tables, found, copies] = [
-      new RestoredTables(head, founder, { skipCompletedJobs }),
-      [] as CopyPart[],
-      new Set<string>(),
-    ]
+    const tables = new RestoredTables(head, founder, { skipCompletedJobs })
+    const found = [] as CopyPart[]
+    const copies = new Set<string>()
     const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
     let finishedTables: Tables | undefined
     // Decrypts one chunk into table rows and blob parts. Undefined means the end of the input, which verifies the backup and

@@ -114,7 +114,9 @@ export class PeerShutdown {
    */
   async #stopForHostShutdown(timeoutMs: number): Promise<void> {
     const { clock, options, agent } = this.#state
-    const [node, caller, quorumGone] = [this.#deps.peer.id, this.#deps.caller, this.#quorumGone.signal]
+    const node = this.#deps.peer.id
+    const caller = this.#deps.caller
+    const quorumGone = this.#quorumGone.signal
     const unfollow = this.#watchQuorumLoss()
     agent?.announceShutdown()
     await drainForShutdown({ node, caller, clock, random: systemRandom, logger: options.logger, quorumGone }, timeoutMs)

@@ -94,7 +94,8 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
   }
 
   #serveMembers(peer: Peer): void {
-    const [{ channel, outbox }, withoutListeners] = [this.#host, new Set(Object.keys(forwarded))]
+    const { channel, outbox } = this.#host
+    const withoutListeners = new Set(Object.keys(forwarded))
     channel.serve({
       stop: (o) => peer.stop(o),
       leave: (o) => peer.leave(o),
@@ -114,7 +115,9 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
    * so each change increments a counter in shared memory.
    */
   #serveEndpoints(peer: Peer, state: PeerState): void {
-    const [host, { endpoints, networks }, { names }] = [this.#host, state.theGossip(), requireStarted(state.ingress, 'ingress')]
+    const host = this.#host
+    const { endpoints, networks } = state.theGossip()
+    const { names } = requireStarted(state.ingress, 'ingress')
     const { catalog, silentNodes, openGateway, openAddress, countRequests } = names.clientsDeps
     const announced = new Map<string, Disposable>()
     catalog.observe(() => host.count('catalog'))

@@ -28,7 +28,8 @@ export class ThreadOutbox {
 
   async #sendAll(): Promise<void> {
     while (this.#waiting.size > 0) {
-      const [notices, { dropped }] = [this.#waiting.drain(), this.#waiting]
+      const notices = this.#waiting.drain()
+      const { dropped } = this.#waiting
       const message = `${dropped} log lines or events were dropped while the app was blocked`
       if (dropped > 0) notices.push({ type: 'log', level: 'warn', fields: { dropped }, words: message })
       this.#waiting.dropped = 0

@@ -27,7 +27,9 @@ export function remoteEndpoints(thread: ThreadHandle, caller: RemoteCaller, clie
 }
 
 export function remoteClients(thread: ThreadHandle): ServiceClients {
-  const [{ channel, cells }, catalog, listed] = [thread, new Catalog(), new Map<string, readonly Endpoint[]>()]
+  const { channel, cells } = thread
+  const catalog = new Catalog()
+  const listed = new Map<string, readonly Endpoint[]>()
   const seen = { catalog: -1, endpoints: -1 }
   let silentNodes: ReadonlySet<string> = new Set()
   const ifChanged = (what: keyof typeof seen, read: () => void): void => {

@@ -75,7 +75,8 @@ export class RemoteLease implements LeaseRenewal {
 
   /** Has the thread read a stream under this lease, and passes each item to `take`. */
   readonly follow: LeaseRenewal['follow'] = async (method, params, signal, take) => {
-    const [{ channel, receivers }, id] = [this.#thread, this.#thread.nextId()]
+    const { channel, receivers } = this.#thread
+    const id = this.#thread.nextId()
     receivers.set(id, (message) => message.type === 'item' && take(message.item as never))
     try {
       await channel.call('followLease', { id, lease: this.#number, verb: method, params }, signal)

@@ -60,7 +60,10 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
 export async function verifyCluster(peer: PeerState): Promise<void> {
   const [token, seeds] = [peer.plan?.doubtful, peer.seeds]
   if (token === undefined || seeds === undefined) return
-  const [{ dir }, { cluster }, { transport }, { signal }] = [peer.options, peer.known(), peer.network, peer.stopping]
+  const { dir } = peer.options
+  const { cluster } = peer.known()
+  const { transport } = peer.network
+  const { signal } = peer.stopping
   await checkSameCluster({ dir, cluster, token, seeds, transport, clock: peer.clock, random: systemRandom, signal })
 }
 
@@ -120,7 +123,9 @@ export async function startJoinWatch(peer: PeerState): Promise<void> {
 
 /** Starts the check that finds the managers again after all of them have changed their addresses. */
 export function startRediscovery(peer: PeerState): void {
-  const [seeds, pool, clock] = [peer.seeds, peer.thePool(), peer.clock]
+  const seeds = peer.seeds
+  const pool = peer.thePool()
+  const clock = peer.clock
   const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
   const onManagers = (latest: readonly ManagerAddress[]): void => peer.identity.saveManagers(latest)
   const onRejected = (error: SkeinError): void => peer.startupWatch?.fail(error)
@@ -143,7 +148,9 @@ async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): P
   const addresses = [
     ...new Set([...((await peer.seeds?.list()) ?? []), ...peer.managerAddresses().map(({ address }) => address)]),
   ]
-  const [self, { transport }, { signal }] = [peer.known(), peer.network, peer.stopping]
+  const self = peer.known()
+  const { transport } = peer.network
+  const { signal } = peer.stopping
   const { certificate, credentials } = peer.ownKeys()
   try {
     return await renewWithToken({

@@ -173,8 +173,13 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
 }
 
 export function watchAddress(peer: PeerState): void {
-  const [{ advertise, logger }, { signal }, { address: bound }] = [peer.options, peer.stopping, peer.thePool()]
-  const [node, advertised, clock, managers] = [peer.id, peer.known().address, peer.chores, () => peer.managerAddresses()]
+  const { advertise, logger } = peer.options
+  const { signal } = peer.stopping
+  const { address: bound } = peer.thePool()
+  const node = peer.id
+  const advertised = peer.known().address
+  const clock = peer.chores
+  const managers = () => peer.managerAddresses()
   const moved = async (address: string): Promise<void> => {
     const saved = peer.identity.keep({ ...peer.known(), address })
     for (const each of [peer.membership, peer.gossip?.ownEndpoints]) each?.moved(address)
@@ -208,14 +213,18 @@ export function startGossip(peer: PeerState): void {
 
 export async function startDatagrams(peer: PeerState): Promise<void> {
   if (!peer.options.datagrams) return
-  const [{ node, cluster, epoch }, { address }, own] = [peer.known(), peer.thePool(), peer.ownKeys()]
+  const { node, cluster, epoch } = peer.known()
+  const { address } = peer.thePool()
+  const own = peer.ownKeys()
   const sealing = { node, cluster, epoch, keyring: () => own.keyring }
   peer.datagrams = await openDatagrams({ ...sealing, address, open: peer.network.datagrams, logger: peer.options.logger })
 }
 
 export async function startMembership(peer: PeerState): Promise<void> {
   const { node, name, epoch, address } = peer.known()
-  const [pool, own, { logger }] = [peer.thePool(), peer.ownKeys(), peer.options]
+  const pool = peer.thePool()
+  const own = peer.ownKeys()
+  const { logger } = peer.options
   const membership = await PeerMembership.open({
     node,
     epoch,

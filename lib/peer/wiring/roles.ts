@@ -40,8 +40,12 @@ import { startMeter, usageSources } from './usage.js'
  */
 export async function startRoles(peer: PeerState, holders: LeaseHolders, events: AppEvents): Promise<void> {
   const [gossip, membership] = [peer.theGossip(), requireStarted(peer.membership, 'membership')]
-  const [pool, own, startupWatch] = [peer.thePool(), peer.ownKeys(), peer.startupWatch as StartupWatch]
-  const [dir, storage, { logger }] = [peer.dir, peer.theDirectory().storage, peer.options]
+  const pool = peer.thePool()
+  const own = peer.ownKeys()
+  const startupWatch = peer.startupWatch as StartupWatch
+  const dir = peer.dir
+  const storage = peer.theDirectory().storage
+  const { logger } = peer.options
   peer.roles = new RoleChange({
     own,
     pool,

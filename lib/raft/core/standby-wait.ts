@@ -49,14 +49,17 @@ export class StandbyWait {
 
   /** Returns true if an entry has waited long enough, so that the commit index may advance. */
   tick(raft: Leader, ticks: number): boolean {
-    const [past, { electionTick }] = [this.#past, raft.options]
+    const past = this.#past
+    const { electionTick } = raft.options
     if (!applies(raft)) {
       past.length = 0
       this.#recentIndex = undefined
       return false
     }
     this.#ticks += ticks
-    const [now, stored, { committed }] = [this.#ticks, raft.tracker.committedIndex(), raft.log]
+    const now = this.#ticks
+    const stored = raft.tracker.committedIndex()
+    const { committed } = raft.log
     past.push({ atTick: now, stored, committed })
     this.#recentIndex = past.findLast(({ atTick }) => atTick <= now - electionTick / 2)?.committed
     const dueCount = past.findIndex(({ atTick }) => atTick > now - waitElections * electionTick)

@@ -79,7 +79,8 @@ export class WireGuardDevice {
       link = undefined
     }
     if (link === undefined) await this.#create()
-    const [mtu, { owner }] = [Math.max(...plan.networks.map((network) => network.mtu)), this.#cleanup]
+    const mtu = Math.max(...plan.networks.map((network) => network.mtu))
+    const { owner } = this.#cleanup
     if (link?.ifalias !== owner || link.mtu !== mtu || !link.flags.includes('UP')) {
       this.#hasProbeAddress = false
       await this.#ensureKey()

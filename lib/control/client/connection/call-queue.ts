@@ -63,7 +63,8 @@ export class CallQueue implements ControlCaller {
 
   /** A call waits for half of its deadline at most. With less time left, its outcome would often be unknown. */
   #callLater<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
-    const [clock, { deadlineMs, signal }] = [this.#clock, head]
+    const clock = this.#clock
+    const { deadlineMs, signal } = head
     const endMs = clock.now() + deadlineMs
     return new Promise((resolve, reject) => {
       let isRejected = false

@@ -25,7 +25,8 @@ export async function planSpecs(
   context: CallContext,
   o: Pick<DryRunOptions, 'missing' | 'release'>,
 ): Promise<readonly ServicePlan[]> {
-  const [{ store }, { namespace }] = [deps, context]
+  const { store } = deps
+  const { namespace } = context
   // The operations with which the deploy would bind volumes to nodes. They restrict where tasks can be placed.
   const bindings = await deps.features().offers.bindingsFor(specs, namespace)
   const options = { ...o, bindings, version: store.view().version, nowMs: store.time.peek(), namespace }

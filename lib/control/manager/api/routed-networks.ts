@@ -119,7 +119,8 @@ export function presentRouting(view: StoreView, network: RoutedNetwork): Network
   return {
     mtu: mtuOf(network),
     nodes: hosts.map((node) => {
-      const [port, obstacle] = [view.routedNode(node.id)?.report.port, routingBlocker(view, node, network)]
+      const port = view.routedNode(node.id)?.report.port
+      const obstacle = routingBlocker(view, node, network)
       const own = blocks.filter((block) => block.node === node.id)
       return {
         name: node.name,

@@ -33,7 +33,8 @@ export function taskHandlers(
   const liveState = (): ControlDeps => ({ ...deps, isSilent: silence() })
   return {
     'tasks.list': async ({ after, ...filter }, context) => {
-      const [{ version }, now] = [view(), liveState()]
+      const { version } = view()
+      const now = liveState()
       const present = (task: TaskRecord): Task => presentTask(view(), task, now)
       if (after === undefined) {
         const tasks = tasksFor(seenBy(view(), context), filter).map(present).sort(bySlotNewestFirst)

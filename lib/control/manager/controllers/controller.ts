@@ -164,7 +164,8 @@ export class ControllerLoop implements Controller {
 
   #runIfDue(): void {
     if (!this.#isDue || this.#round !== undefined || this.signal.aborted) return
-    const [{ signal, submit, spawn }, waitedMs] = [this, this.#waitMs]
+    const { signal, submit, spawn } = this
+    const waitedMs = this.#waitMs
     this.#forgetWakes()
     this.#retried = new Set([...this.#failed, ...[...this.#retried].filter((key) => this.#jobs.has(key))])
     this.#failed.clear()

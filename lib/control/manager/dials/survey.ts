@@ -173,7 +173,8 @@ export class DialSurvey {
   /** Has the node dial the hubs, and dials the node unless it is a hub. Never rejects. */
   async runRound(id: string, { skipsHubs } = { skipsHubs: false }): Promise<void> {
     const { node: self, store, clock } = this.#deps
-    const [node, { book }] = [store.view().node(id), this]
+    const node = store.view().node(id)
+    const { book } = this
     if (node === undefined) return
     const end = book.beginRound(id, { skipsHubs })
     const before = book.dialOf(id)?.fault

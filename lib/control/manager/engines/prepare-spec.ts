@@ -13,7 +13,8 @@ import { rejectDisallowedSpec } from '../api/namespace-policy.js'
 import type { PreparedSpec, SpecWrite } from '../feature.js'
 
 export async function prepareSpec({ store, features }: ControlDeps, write: SpecWrite): Promise<PreparedSpec> {
-  const [view, { spec, context }] = [store.view(), write]
+  const view = store.view()
+  const { spec, context } = write
   const isRetry = view.outcomeOf(context.requestId) !== undefined
   /** The client must already have uploaded any local files that the spec refers to. */
   rejectUnsent(spec.task)

@@ -328,7 +328,8 @@ export class JoinServer implements JoinApi {
     const raftId = role === 'manager' ? this.#newRaftId() : undefined
     rejectManyLabels({}, request.labels)
     const isOwnAvailability = role === 'worker' && request.availability !== 'active'
-    const [known, oldNodes] = [this.#deps.store.view().nodeByName(name), this.#cluster().rebuild?.nodes]
+    const known = this.#deps.store.view().nodeByName(name)
+    const oldNodes = this.#cluster().rebuild?.nodes
     // After a restore or a rebuild, the earlier node of this name contributes its labels and availability.
     const old = known !== undefined && isRestoredNode(known) ? known : oldNodes?.find((each) => each.name === name)
     const { labels, availability } = withRestored(request, old)

@@ -107,7 +107,8 @@ export class VoterController {
 
   #assess(): Assessment {
     const { clock, raft } = this.#deps
-    const [facts, sight] = [this.#deps.facts(), { ...raft.status(), heardAtMs: (id: number) => raft.heardAtMs(id) }]
+    const facts = this.#deps.facts()
+    const sight = { ...raft.status(), heardAtMs: (id: number) => raft.heardAtMs(id) }
     this.#presence.update(sight, clock.now())
     const all = electorateOf(facts, (record) => this.#stateOf(record, facts))
     const dials = this.#withMemory(facts, all, this.#dialStandbys(facts, all))

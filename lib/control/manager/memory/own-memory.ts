@@ -40,7 +40,9 @@ export class OwnMemory {
   }
 
   read(): ManagerMemory {
-    const [{ limitBytes, memoryLimitBytes }, nowMs, dataBytes] = [this.#heap, this.#clock.now(), this.#dataBytes()]
+    const { limitBytes, memoryLimitBytes } = this.#heap
+    const nowMs = this.#clock.now()
+    const dataBytes = this.#dataBytes()
     if (nowMs - this.#earlierData.atMs >= burstMs) this.#earlierData = { atMs: nowMs, bytes: dataBytes }
     const last = this.#readings.at(-1) as Reading
     const lastingBytes = Math.min(...this.#readings.map(({ bytes }) => bytes))

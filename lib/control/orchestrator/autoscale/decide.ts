@@ -130,7 +130,8 @@ export function decideCount(
 function historyAt(was: ScalingHistory | undefined, { replicas, obstacle }: AutoscaleRecord, nowMs: number): ScalingHistory {
   if (was !== undefined && was.replicas > 0)
     return replicas === was.replicas ? was : { ...was, replicas, cpuHighSinceMs: undefined }
-  const [peaks, found] = [[{ replicas, reason: '', atMs: nowMs }], { text: obstacle?.text, sinceMs: nowMs }]
+  const peaks = [{ replicas, reason: '', atMs: nowMs }]
+  const found = { text: obstacle?.text, sinceMs: nowMs }
   return { peaks, replicas, found, cpuHighSinceMs: undefined }
 }
 

@@ -42,7 +42,8 @@ export function scalableOf(
   reports = instantReports,
 ): ScalableService | undefined {
   const { id, spec, autoscaled: count, rollout } = service
-  const [{ autoscale, name }, resolved] = [spec, view.spec(id, service.specVersion)]
+  const { autoscale, name } = spec
+  const resolved = view.spec(id, service.specVersion)
   if (autoscale === undefined || count === undefined || resolved === undefined || service.stopped) return undefined
   let running = 0
   for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks

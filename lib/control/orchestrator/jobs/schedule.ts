@@ -33,7 +33,8 @@ export function onWallClock(atMs: number, { nowMs, wallMs }: ScheduleTime): numb
  * run, for the latest of them.
  */
 export function scheduleStep(view: StoreView, job: Service, run: ServiceRun | undefined, instant: ScheduleTime): PlanStep {
-  const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
+  const { id, specVersion, updatedAtMs, runs = [] } = job
+  const { nowMs, wallMs } = instant
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined) return emptyStep
   const outcome = run && schedule.overlap === 'skip' ? outcomeOf(run) : undefined

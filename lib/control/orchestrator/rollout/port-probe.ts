@@ -70,7 +70,8 @@ export function opsAfterProbe(view: StoreView, probe: PortProbe, problems: reado
   if (task === undefined || spec === undefined) return []
   const op = { op: 'service.probed', id, specVersion, task: taskId(task) } as const
   if (accepting !== undefined) return [{ ...op, state: 'accepted', why: '' }]
-  const [name, { progressDeadlineMs }] = [nameOf({ view, spec }, task), policyOf(view, service, spec)]
+  const name = nameOf({ view, spec }, task)
+  const { progressDeadlineMs } = policyOf(view, service, spec)
   // A version does not fail while its network has a broken tunnel (`isCutOff`).
   if (ageMs >= progressDeadlineMs && !isCutOff(view, service) && !known?.hasFailed && rollout?.phase !== 'paused') {
     const limit = `${progressDeadlineMs / 1000} s (${rollout?.rollback ? 'rollback' : 'update'}.progressDeadlineMs)`

@@ -9,10 +9,8 @@ import type { StoreView } from '../../../protocol/store/view.js'
 export function withPresentSecrets(view: StoreView, namespace: string | undefined, spec: ServiceSpec): ServiceSpec {
   const used = namesUsed(spec, 'secret')
   if (used.length === 0) return spec
-  const [stored, services] = [
-    [...view.secretsIn(namespace ?? defaultNamespace)],
-    [...view.servicesIn(namespace ?? defaultNamespace)],
-  ]
+  const stored = [...view.secretsIn(namespace ?? defaultNamespace)]
+  const services = [...view.servicesIn(namespace ?? defaultNamespace)]
   const names = used.flatMap((name) => {
     const secret = view.secretByName(name, namespace)
     // The owner may have removed the outdated generation.

@@ -68,7 +68,8 @@ function mayBegin(
   summary: SlotSummary,
   { slotState, startsFirst }: ReplacementPlan['begun'][number],
 ): boolean {
-  const [{ ranking, policy }, { occupancy }] = [context, slotState]
+  const { ranking, policy } = context
+  const { occupancy } = slotState
   if (membersOf(ranking) === undefined || policy.order !== 'start-first' || startsFirst || occupancy.state !== 'filled')
     return true
   const { member } = evaluateStops(ranking, [occupancy.task], 'replace')
@@ -78,7 +79,8 @@ function mayBegin(
 
 /** The outdated members that run, but do not work. The new version may need several of them before it can get ready. */
 function downMembers(context: RolloutContext, { outdated }: SlotSummary): readonly Task[] {
-  const [{ service, freshness }, members] = [context, membersOf(context.ranking)]
+  const { service, freshness } = context
+  const members = membersOf(context.ranking)
   const isDue = ({ slotState, task }: ServingSlot): boolean =>
     members?.isDown(task) === true && versionFor(context, slotState.slot) === service.specVersion && freshness.canReplace(task)
   return outdated.filter(isDue).map(({ task }) => task)

@@ -318,7 +318,8 @@ export class SlotSummary implements PolicyCounts {
     if (this.waitsUntil(placedAfterReturnMs(view, slot.tasks))) return false
     if (lacksNode(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
     // Another slot's successor may have taken the capacity of an ended task, and then lost the node that it would have freed.
-    const [last, { specVersion }] = [lastPlaced(slot.tasks), this.#rollout]
+    const last = lastPlaced(slot.tasks)
+    const { specVersion } = this.#rollout
     if (last === undefined || last.specVersion >= specVersion) return false
     const shares = [...sharesOf(view.taskCounts(last.service))]
     const isTaken = endedByItself(last) || shares.some((share) => share.node === last.node && share.specVersion >= specVersion)

@@ -70,7 +70,8 @@ export class TaskRanking {
 
   /** True if a running task is healthy, and its node has observed it for `monitorMs`. */
   hasPassedMonitor(task: Task): boolean {
-    const [fromMs, { monitorMs }] = [trialFromMs(this.service, task.observedAtMs), this.policy]
+    const fromMs = trialFromMs(this.service, task.observedAtMs)
+    const { monitorMs } = this.policy
     return !isFailing(task) && this.nowMs >= fromMs + monitorMs && !awaitsReport(this.reports, task, fromMs, monitorMs)
   }
 

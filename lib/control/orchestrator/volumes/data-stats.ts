@@ -16,9 +16,13 @@ interface DataStats {
 }
 
 export function dataStatsOf(view: StoreView, wallMs: number): (name: string) => DataStats {
-  const [sizes, copies, overdue] = [sizesByName(view), newestGoodCopies(view), overdueCopies(view, wallMs)]
+  const sizes = sizesByName(view)
+  const copies = newestGoodCopies(view)
+  const overdue = overdueCopies(view, wallMs)
   return (name) => {
-    const [sizeBytes, newest, backup] = [sizes.get(name), copies.get(name), newestBackupOf(view, name)]
+    const sizeBytes = sizes.get(name)
+    const newest = copies.get(name)
+    const backup = newestBackupOf(view, name)
     return {
       ...(sizeBytes !== undefined && { sizeBytes }),
       ...(newest && { copiedAt: new Date(newest.atMs) }),

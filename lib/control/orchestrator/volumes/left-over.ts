@@ -17,7 +17,8 @@ export function leftOverData(view: StoreView): ReadonlySet<string> {
   const paths = lostBindings(view).flatMap(({ name }) => (isPath(name) ? name : []))
   const isScaledAway = (name: string): boolean =>
     [...view.services()].some((service) => {
-      const [{ id, specVersion }, slot] = [service, slotOfPath(name)]
+      const { id, specVersion } = service
+      const slot = slotOfPath(name)
       if (!boundVolumesOfTask(view, { service: id, specVersion, slot }).includes(name)) return false
       const slots = slotsInUse(view, service)
       const replicas = view.spec(id, specVersion)?.mode.replicas ?? 0

@@ -35,7 +35,8 @@ export function spaceForRestore({ parts, engineDisk, isRemote, startBytes = 0 }:
     const here = parts.filter(({ disk }) => disk.sizeBytes === sizeBytes)
     const isEngines = sizeBytes === engineDisk.sizeBytes
     const copies = isEngines ? stagedBytes + undoBytes : 0
-    const [written, growth] = [total('newBytes', here), total('newBytes', here) - total('oldBytes', here)]
+    const written = total('newBytes', here)
+    const growth = total('newBytes', here) - total('oldBytes', here)
     // The copies are written before the old data frees any space.
     const peak = copies > 0 ? copies + Math.max(0, growth) : growth
     const needed = isEngines && undoBytes + growth > 0 ? Math.max(peak, undoBytes + growth + startBytes) : peak

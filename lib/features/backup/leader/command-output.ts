@@ -40,7 +40,8 @@ export async function* commandOutput(
     return transferError(`its backup command ${how}${output && `: ${output}`}`)
   }
   const next = async (): Promise<TaskResponse> => {
-    const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, Math.min(leftMs, silenceMs)), () => over.abort())]
+    const sinceMs = clock.now()
+    const cancel = clock.after(Math.max(0, Math.min(leftMs, silenceMs)), () => over.abort())
     if (leftMs <= 0) over.abort()
     try {
       const result = await abortable(responses.next(), over.signal, 'backup')

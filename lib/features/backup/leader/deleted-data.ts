@@ -41,7 +41,8 @@ export function deletionWarning(view: StoreView, name: string): string {
 }
 
 async function isMissing({ store, engines }: Deps, name: string): Promise<boolean> {
-  const [node, source] = [engines.nodes().find(({ id }) => id === volumeOwnerOf(store.view(), name)?.node), sourceOf(name)]
+  const node = engines.nodes().find(({ id }) => id === volumeOwnerOf(store.view(), name)?.node)
+  const source = sourceOf(name)
   if (node === undefined) return false
   const [finding] = await engines.call(node.id, 'inspectData', { sources: [source] }, 2 * lookUpMs)
   if (finding?.state === 'present' || !isPath(source)) return finding?.state === 'missing'

@@ -39,7 +39,8 @@ export function offSiteHandlers(
   deps: FeatureDeps & { readonly bulk: BulkTransport },
   data: BackupRunData,
 ): Handlers<keyof typeof offSiteMethods> {
-  const [{ store, clock }, { submit, once }] = [deps, deps.writer]
+  const { store, clock } = deps
+  const { submit, once } = deps.writer
   return {
     'backups.plan': () => planRun(deps),
     async *'backups.data'({ name, mustCopy }, { signal }) {

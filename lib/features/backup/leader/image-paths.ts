@@ -32,7 +32,9 @@ export function imagePathsController(deps: FeatureDeps): ControllerLoop {
       for (const service of view.services()) {
         const user = isUnrecorded(service) ? userOfImage(view, service) : undefined
         if (user === undefined || unable.has(user.node)) continue
-        const [{ node, ...question }, { id }, { image = '' }] = [user, service, service.spec.task]
+        const { node, ...question } = user
+        const { id } = service
+        const { image = '' } = service.spec.task
         spawn(`${id} ${image}`, async () => {
           const declared = await engines.call(node, 'fetchImage', { ...question, withVolumes: true }, requestTimeoutMs, signal)
           const paths = declared
@@ -54,7 +56,8 @@ function isUnrecorded(service: Service | undefined): boolean {
 /** A task whose node has the service's present image already. */
 function userOfImage(view: StoreView, { id, specVersion }: Service) {
   for (const task of view.tasksOfService(id)) {
-    const [{ node = '', observed }, spec] = [task, view.spec(id, task.specVersion)?.task]
+    const { node = '', observed } = task
+    const spec = view.spec(id, task.specVersion)?.task
     if ((observed !== 'running' && observed !== 'complete') || view.node(node)?.state !== 'ready') continue
     if (spec !== undefined && spec.image === view.spec(id, specVersion)?.task.image) return { node, task: taskId(task), spec }
   }

@@ -102,7 +102,8 @@ class ScheduleRound {
       })
       const backup = { run: manifest.run, target: this.#schedule.target, atMs: manifest.startedAtMs, ...contentsOf(manifest) }
       await this.#submit([{ op: 'backups.remember', backup }])
-      const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
+      const { name: run, leftOut, warnings } = completeRun(manifest, sizeBytes)
+      const atMs = clock.wallMs()
       logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
       if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')
       await this.#record({

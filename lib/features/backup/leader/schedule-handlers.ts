@@ -29,7 +29,8 @@ import {
 type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
 export function scheduleHandlers(deps: FeatureDeps): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
-  const [{ store, clock }, { submit, once }] = [deps, deps.writer]
+  const { store, clock } = deps
+  const { submit, once } = deps.writer
   // Changes are serialised, because each builds on the one before it. None contacts the target while it holds this lock, because
   // a target may hang.
   const changes = new Semaphore(1)
@@ -44,7 +45,9 @@ export function scheduleHandlers(deps: FeatureDeps): Handlers<'backups.schedule'
         const targetBefore = store.view().backupSchedule()?.target
         const sealed = sealTarget(deps, { ...location, salt, key, marker: await mark(location, context) })
         await changes.pass(() => {
-          const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(location), clock.wallMs()]
+          const was = store.view().backupSchedule()
+          const target = idOfTarget(location)
+          const updatedAtMs = clock.wallMs()
           // Another call has removed the schedule, or chosen a different target, while this one was checking its own.
           if (was?.target !== targetBefore && was?.target !== target) throw scheduleSupersededError()
           const rules = rulesAfter(named, was)

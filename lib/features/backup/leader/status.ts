@@ -33,7 +33,8 @@ export function backupStatus(view: StoreView, wallMs: number): BackupStatus {
   const lastGood = good?.run && { name: good.run, startedAt: new Date(good.atMs), sizeBytes: good.sizeBytes }
   const status = { ...(lastGood && { lastGood }), stale: false }
   if (record === undefined) return status
-  const [{ cron, timezone, keep, isPaused }, nextMs] = [record, nextRunMs(record, history, wallMs)]
+  const { cron, timezone, keep, isPaused } = record
+  const nextMs = nextRunMs(record, history, wallMs)
   const usual = isOverdue(record, history, wallMs) ? 'overdue' : running ? 'running' : 'waiting'
   const times = {
     ...(!running && Number.isFinite(nextMs) && { nextAt: new Date(Math.max(nextMs, wallMs)) }),

@@ -59,7 +59,8 @@ export class UnpausedData {
    * @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed
    */
   async *read(binding: string, choice: BackupModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
-    const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
+    const node = senderOf(this.#deps.store.view(), binding)
+    const { mode } = choice.setting
     const warnings: ArchiveWarnings = { omissions: [] }
     const { omissions } = warnings
     const chunks =
@@ -95,7 +96,8 @@ export class UnpausedData {
     warnings: ArchiveWarnings,
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
-    const [{ clock }, { binding, setting }] = [this.#deps, choice]
+    const { clock } = this.#deps
+    const { binding, setting } = choice
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {
       if (clock.now() > untilMs) throw transferError('its backup command is still running for another backup')
@@ -116,7 +118,8 @@ export class UnpausedData {
     warnings: ArchiveWarnings,
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
-    const [{ store, clock, callTask }, { binding, service, setting }] = [this.#deps, choice]
+    const { store, clock, callTask } = this.#deps
+    const { binding, service, setting } = choice
     const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
     const running = (): readonly string[] =>
       commandTasksOf(store.view(), choice)
@@ -175,7 +178,8 @@ export class UnpausedData {
     warnings: ArchiveWarnings,
     signal: AbortSignal,
   ): Promise<void> {
-    const [{ store }, { binding, service, setting }] = [this.#deps, choice]
+    const { store } = this.#deps
+    const { binding, service, setting } = choice
     const check = pipefailCheck(setting.command ?? [])
     const isLacking = check !== undefined && (await this.#exitCodeOf(check, node, task, signal)) === 3
     if (isLacking)

@@ -42,7 +42,9 @@ export async function runOffSiteBackup(deps: ClientDeps, input: SealedTarget, op
   rejectNonBooleans('backups.run', { pin })
   const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>, ['onRetry', 'pin'])
   rejectUnknownOptions(flow.name, input, ['url', 's3', 'passphrase'])
-  const [{ caller, clock, call }, location, late] = [deps, resolveTarget(input), new AbortController()]
+  const { caller, clock, call } = deps
+  const location = resolveTarget(input)
+  const late = new AbortController()
   const { key, warnings } = await keyFor(deps, { ...location, passphrase: input.passphrase }, o)
   const signal = AbortSignal.any([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
@@ -108,7 +110,8 @@ export async function scheduleBackups(deps: ClientDeps, spec: BackupScheduleSpec
  * typo. If it decrypts that backup, the same key is reused.
  */
 async function keyFor({ call, clock }: ClientDeps, { passphrase, ...location }: SealedTarget, o: Call | undefined) {
-  const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
+  const { cluster } = await call('status', {}, signalOf(o))
+  const late = new AbortController()
   const cancel = clock.after(inspectTimeoutMs, () => late.abort())
   const signal = AbortSignal.any([late.signal, o?.signal ?? []].flat())
   // Errors from the target are ignored here, because the first write reports them.

@@ -98,7 +98,8 @@ async function read(file: string): Promise<Uint8Array> {
 async function list(root: string, prefix: string): Promise<StoredObject[]> {
   const found: StoredObject[] = []
   for (const name of (await readdir(join(root, prefix)).catch(ignoreErrorCode('ENOENT'))) ?? []) {
-    const [key, stats] = [prefix + name, await stat(join(root, prefix, name)).catch(ignoreErrorCode('ENOENT'))]
+    const key = prefix + name
+    const stats = await stat(join(root, prefix, name)).catch(ignoreErrorCode('ENOENT'))
     if (stats?.isFile()) found.push({ key, sizeBytes: stats.size, modifiedAtMs: stats.mtimeMs })
     else if (stats?.isDirectory()) for (const each of await list(root, `${key}/`)) found.push(each)
   }

@@ -140,7 +140,8 @@ async function choose(
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: o.run ?? 'newest' })
   }
   if (newest.length === 1) return { run: first }
-  const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedBackup; keyed: UnlockedHead }[]]
+  const newer = [] as { cluster: string; origin: string }[]
+  const found = [] as { run: ListedBackup; keyed: UnlockedHead }[]
   const beganAfter = (cluster: string, { name }: ListedBackup) => runs.every((run) => run.cluster !== cluster || run.name > name)
   for (const run of newest) {
     const head = await headOf(target, run, o).catch((error: unknown) => {

@@ -175,7 +175,8 @@ function escaped(text: string): string {
 
 /** A body that is too large reads as empty, and so fails its check. */
 async function readResponse(response: IncomingMessage, into: Buffer | undefined): Promise<S3Response> {
-  const [chunks, { statusCode: status = 0, headers }] = [[] as Buffer[], response]
+  const chunks = [] as Buffer[]
+  const { statusCode: status = 0, headers } = response
   let sizeBytes = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {
     sizeBytes += chunk.length

@@ -170,13 +170,15 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   const { skipped } = second
   const [saved, missing] = [new Map<string, ManifestVolume>(), new Map<string, BackupManifest['missing'][number]>()]
   const misplaced: ManifestVolume[] = []
-  const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
+  const withoutData = new Set([...first.withoutData, ...second.withoutData])
+  const warnings = [...second.warnings]
   const all = [...new Map([...first.bindings, ...second.bindings].map((each) => [each.binding, each])).values()]
   const failed = new AbortController()
   const deps = { ...outer, signal: AbortSignal.any([outer.signal, failed.signal]) }
 
   async function save(data: RunBinding, writer: ObjectWriter): Promise<void> {
-    const [{ binding, namespace, name }, group] = [data, all.indexOf(data)]
+    const { binding, namespace, name } = data
+    const group = all.indexOf(data)
     if (saved.has(binding) || missing.has(binding)) return
     const found: GroupAttempt = { members: [data], misplaced: [] }
     try {
@@ -236,7 +238,9 @@ interface GroupAttempt {
 
 /** A path that cannot be read is left out. It makes the run incomplete only if its stack is down. */
 async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, planned: readonly RunFiles[]) {
-  const [files, unsaved, omissions] = [[] as SavedFiles[], [] as LeftOut[], [] as string[]]
+  const files = [] as SavedFiles[]
+  const unsaved = [] as LeftOut[]
+  const omissions = [] as string[]
   const lacking: BackupManifest['missing'][number][] = []
   for (const { mounts, services, isDown, ...path } of planned) {
     const read = async () => {

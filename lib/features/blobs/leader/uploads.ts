@@ -79,7 +79,9 @@ export class BlobUploads {
         what: 'transfer',
         reason: 'interrupted',
       })
-    const [key, plain, sealed] = [openSecret(blob), createHash('sha256'), createHash('sha256')]
+    const key = openSecret(blob)
+    const plain = createHash('sha256')
+    const sealed = createHash('sha256')
     const progress = { blob, node: node.id, key, plain, sealed, pieces: 0 }
     try {
       const chunks = bulk.read(blobStoreOf(node), { name: `${blob.id}.part`, offset: 0 }, this.#signal)

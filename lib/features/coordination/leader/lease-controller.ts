@@ -205,7 +205,8 @@ export class LeaseController implements Controller {
   }
 
   #renewable(id: string, namespace: string): TrackedLease | undefined {
-    const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#deps.store.view().counters]
+    const tracked = this.#tracked.get(id)
+    const { fenceBase = 0 } = this.#deps.store.view().counters
     if (tracked === undefined || namespaceOf(tracked.lease) !== namespace) return undefined
     // `fenceBase` changes when the cluster is recovered. A lease from before that cannot be renewed.
     return !tracked.isEnding && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
@@ -237,7 +238,8 @@ export class LeaseController implements Controller {
   }
 
   #onConnectionRefused(id: string): void {
-    const [tracked, { clock }] = [this.#tracked.get(id), this.#deps]
+    const tracked = this.#tracked.get(id)
+    const { clock } = this.#deps
     if (tracked === undefined) return
     tracked.cancelDeath?.()
     tracked.cancelDeath = clock.after(
@@ -249,7 +251,8 @@ export class LeaseController implements Controller {
   async #end(tracked: TrackedLease, reason: 'expired' | 'died'): Promise<void> {
     if (tracked.isEnding) return
     tracked.isEnding = true
-    const [{ store, clock }, { id: lease, namespace }] = [this.#deps, tracked.lease]
+    const { store, clock } = this.#deps
+    const { id: lease, namespace } = tracked.lease
     // The holder of an expired lease may only be blocked, so its queue jobs may stay reserved for it for a while.
     const reserveMs = reason === 'expired' ? await reserveMsOf(this.#deps, store.view(), lease) : undefined
     const end = { op: 'lease.end', lease, ...(reserveMs !== undefined && { reserveMs }), ...inNamespace(namespace) } as const

@@ -129,7 +129,9 @@ export class Checkpoints {
 
   async #write(copy: MachineCopy): Promise<void> {
     const { submit, term } = this.#deps
-    const [{ name }, signal, checkpoint] = [copy, term(), nanoid(12)]
+    const { name } = copy
+    const signal = term()
+    const checkpoint = nanoid(12)
     const { index, pieces } = await copy.capture({ deadlineMs: catchUpMs, signal })
     const sent: Promise<unknown>[] = []
     for (const [number, data] of pieces.entries()) {

@@ -156,7 +156,8 @@ export class CopyServer {
   }
 
   async #propose(proposal: Proposal, left: () => CallHead): Promise<NonNullable<MachineCalls['propose'][1]>> {
-    const [deps, { name }] = [this.#deps, proposal]
+    const deps = this.#deps
+    const { name } = proposal
     const { version: index, result: id } = await append(deps, this.#checkpoints, proposal, left)
     if (id === undefined || id !== deps.store.view().machines.get(name)?.id) {
       const message = `machine ${plainName(name)}: this requestId belongs to a different call; use a new id`
@@ -225,7 +226,8 @@ async function append(
 
 /** Opens a new machine, and refuses a command that this copy could not apply. */
 async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Proposal, left: () => CallHead): Promise<void> {
-  const [{ store, clock }, { name, command: data, version }] = [deps, proposal]
+  const { store, clock } = deps
+  const { name, command: data, version } = proposal
   const copy = await copyOf(deps, name, left())
   await checkReady(deps, copy, proposal, left())
   if ((version ?? 0) > copy.version) throw tooNew(name, version ?? 0)

@@ -25,7 +25,8 @@ export function findHosts(reports: readonly HostReport[], known: readonly Node[]
     for (const { node, nodeName, problems } of reports)
       for (const problem of problems.filter((each) => each.check === check)) {
         const probed = check === 'rights' ? [] : known.filter(({ id }) => id === node)
-        const [{ text }, remedy] = [problem, overloadRemedy(probed) ?? problem.remedy]
+        const { text } = problem
+        const remedy = overloadRemedy(probed) ?? problem.remedy
         const group = groups.get(`${text} ${remedy}`) ?? { ...problem, remedy, nodes: [] }
         groups.set(`${text} ${remedy}`, group)
         group.nodes.push(nodeName)

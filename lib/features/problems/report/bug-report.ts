@@ -21,7 +21,8 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
   const flow = new Workflow(deps, 'bugReport', o, ['node'])
   const gaps = new ReportGaps()
   const first = await fetchFirstReport(flow, o?.node, gaps)
-  const [{ call }, all] = [flow, flow.cluster.namespace(allNamespaces)]
+  const { call } = flow
+  const all = flow.cluster.namespace(allNamespaces)
   const listed = gaps.list('nodes', all.nodes.list(call))
   // Run the calls concurrently: without a leader, each of them waits for an election.
   const [status, diagnosis, problems, nodes, services, tasks, events, peers] = await Promise.all([

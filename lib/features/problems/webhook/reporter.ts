@@ -137,7 +137,8 @@ export class WebhookReporter {
   }
 
   #replicatedNotices(signal: AbortSignal): NoticeStore {
-    const [{ store }, { receiver }] = [this.#deps, this]
+    const { store } = this.#deps
+    const { receiver } = this
     return {
       notices: () => [...store.view().notices()],
       record: (began, ended) => store.submit([{ op: 'webhook.delivered', receiver, began, ended }], { by: 'leader', signal }),

@@ -47,7 +47,8 @@ export class ActivitySender {
       .filter(({ hasUpdates }) => hasUpdates)
       .map((activity) => ({ activity, ...activity.unconfirmed() }))
     if (updates.length === 0 && ++this.#ticks < idleTicks) return
-    const [{ caller, random, queue }, batch] = [this.#deps, updates.slice(0, countFitting(updates))]
+    const { caller, random, queue } = this.#deps
+    const batch = updates.slice(0, countFitting(updates))
     for (const { activity } of batch) if (this.#running.delete(activity)) this.#running.add(activity)
     this.#ticks = 0
     this.#isSending = true

@@ -40,7 +40,9 @@ export class ActivityStore {
 
   /** Returns true if the progress is new. @param job Held by the attempt that wrote the update. */
   write(job: JobRecord, { progress, updates, lines, logged }: ActivityUpdate): boolean {
-    const [{ attempt }, namespace, key] = [job.tries, namespaceOfKey(job.queue), jobKey(job.queue, job.id)]
+    const { attempt } = job.tries
+    const namespace = namespaceOfKey(job.queue)
+    const key = jobKey(job.queue, job.id)
     const was = this.#remove(namespace, key)
     const entry =
       was?.attempt === attempt ? was : { logs: was?.logs ?? new LogTail(), attempt, progress: '', updates: 0, logged: 0 }

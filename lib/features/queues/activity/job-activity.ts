@@ -88,7 +88,8 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   #written(queue: string, id: string, job: JobRecord | undefined, was: JobRecord | undefined): void {
     if (this.updates.isEmpty && !this.#isWanted(queue)) return
     if (this.#writes.length === 0) queueMicrotask(() => this.#flush())
-    const [{ version }, last] = [this.#view(), this.#writes.at(-1)]
+    const { version } = this.#view()
+    const last = this.#writes.at(-1)
     if (last?.version === version && last.job === was && last.was === job) this.#writes.pop()
     else this.#writes.push({ queue, id, job, was, version })
   }

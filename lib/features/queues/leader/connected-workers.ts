@@ -102,7 +102,8 @@ export class ConnectedWorkers {
 
   /** Opens a worker's stream of notices. Each notice has the full state, so the periodic heartbeat also makes up for a lost one. */
   follow(queue: string, request: MethodParams<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
-    const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new WakeFeed()]
+    const { lease, worker, concurrency: free, wasBlocked = false } = request
+    const feed = new WakeFeed()
     // The previous leader may have taken jobs for it, and died before the worker heard of them.
     const mustExchange = this.#queues.countHeldBy(lease) > 0
     const follower: ConnectedWorker = {
@@ -137,7 +138,8 @@ export class ConnectedWorkers {
    * @param isRepeated The request was already applied, so the worker may be past the turn that it names as its next.
    */
   arrived(worker: string, nextExchange: NextExchange, isRepeated: boolean): WorkerExchange {
-    const [queue, early] = [keyIn(nextExchange.namespace, nextExchange.queue), this.earlyTakes.collect(nextExchange)]
+    const queue = keyIn(nextExchange.namespace, nextExchange.queue)
+    const early = this.earlyTakes.collect(nextExchange)
     const exchange: WorkerExchange = {
       early,
       done: (free, nextTurn) => {

@@ -65,8 +65,10 @@ export class EarlyTakes {
 
   /** False if the worker has to take the jobs itself. */
   begin(next: NextExchange, take: number, listener: EarlyTakeListener): boolean {
-    const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#deps, next]
-    const [{ queues, leases }, beganMs] = [store.view(), clock.now()]
+    const { store, clock, leaseLeftMs } = this.#deps
+    const { namespace, queue, lease, turn } = next
+    const { queues, leases } = store.view()
+    const beganMs = clock.now()
     // A start would count towards the rate even if it is withdrawn.
     if (queues.record(keyIn(namespace, queue))?.settings.rateMax !== undefined) return false
     if (leaseLeftMs(lease) <= leaseLeftMin * (leases.lease(lease)?.ttlMs ?? 0)) return false
@@ -124,7 +126,8 @@ export class EarlyTakes {
 
   /** False if the turn has no jobs. If the command fails, they stay with the worker, which has promised to ask. */
   #putBack(next: NextExchange): boolean {
-    const [{ store }, { lease, turn }] = [this.#deps, next]
+    const { store } = this.#deps
+    const { lease, turn } = next
     const jobs = store.view().queues.takenIn(lease, turn)
     if (jobs.length === 0) return false
     const ends = jobs.map(({ id }) => ({ id, turn, outcome: 'unstarted' as const }))

@@ -71,7 +71,9 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       return []
     }
     const { result: firstSeq = 0, version } = await submit({ op: 'queue.add', queue, ...entry }, own)
-    const [{ queues }, key, nowMs] = [store.view(), keyIn(context.namespace, queue), store.time.peek()]
+    const { queues } = store.view()
+    const key = keyIn(context.namespace, queue)
+    const nowMs = store.time.peek()
     const [seen, replacing] = [new Set<string>(), new Set(entry.replace)]
     const outcomes = entry.jobs.map(([id], at) => {
       // Later commands may already have dropped the job, or reused its id.
@@ -122,7 +124,8 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       return responsesOf('queues.add', await added, context)
     },
     'queues.exchange': async ({ worker, notes, nextTurn, ...exchange }, context) => {
-      const [{ namespace }, { queue, lease, turn, ends, take, mayBlock }] = [context, exchange]
+      const { namespace } = context
+      const { queue, lease, turn, ends, take, mayBlock } = exchange
       if (notes !== undefined) controller()?.activity.take(keyIn(namespace, queue), lease, notes)
       // An exchange that only takes jobs shares its request id with the early take for its turn, so that only one of the two is
       // applied.

@@ -46,7 +46,8 @@ export function pageOfDependencies(
   let bytes = 0
   for (const [at, [key]] of after.entries().drop(from)) {
     if (bytes >= dataBytesMax / 2) return { items, next: at }
-    const [{ name, id }, dependency] = [partsOfJobKey(key), queues.job(key)]
+    const { name, id } = partsOfJobKey(key)
+    const dependency = queues.job(key)
     if (of !== undefined && name !== of) continue
     if (dependency !== undefined && !isFinished(dependency))
       throw changed(`job ${id} of queue ${name} was retried or replaced meanwhile; the next attempt waits for it`)

@@ -79,7 +79,8 @@ function ofFailedDependencies({ view: { queues } }: ProblemContext, queue: Queue
   const oldest = stuck.reduce((a, b) => (b.seq < a.seq ? b : a))
   const [cause = ''] =
     oldest.flow?.after.find(([each, ignores]) => !ignores && progressOfDependency(queues.job(each)) === 'failed') ?? []
-  const [{ name }, state] = [partsOfJobKey(cause), queues.job(cause)?.state]
+  const { name } = partsOfJobKey(cause)
+  const state = queues.job(cause)?.state
   return {
     ...commonFields(queue, 'dependencies', `has ${pluralize(stuck.length, 'job')} blocked by a failed dependency`),
     detail: `${stuck.length === 1 ? 'it' : 'the oldest'} waits for a ${state} job of queue ${name}`,
@@ -88,7 +89,8 @@ function ofFailedDependencies({ view: { queues } }: ProblemContext, queue: Queue
 }
 
 function ofStuckGroup({ view, nowMs }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
-  const [name, isStuck] = [asArgument(queue), oldestBlockedMs(view.queues.index(nameKey(queue)), nowMs) >= behindGroupMs]
+  const name = asArgument(queue)
+  const isStuck = oldestBlockedMs(view.queues.index(nameKey(queue)), nowMs) >= behindGroupMs
   if (queue.isPaused || !isStuck) return undefined
   return {
     ...commonFields(queue, 'groups', 'has jobs that are stuck behind their group'),
@@ -98,7 +100,8 @@ function ofStuckGroup({ view, nowMs }: ProblemContext, queue: QueueRecord): Foun
 }
 
 function ofHungHandlers({ view, nowMs }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
-  const [{ revoked }, name] = [view.queues.index(nameKey(queue)), asArgument(queue)]
+  const { revoked } = view.queues.index(nameKey(queue))
+  const name = asArgument(queue)
   const hung = [...revoked].filter(({ hold }) => nowMs - (hold?.revokedAtMs ?? nowMs) >= hungMs)
   if (hung.length === 0) return undefined
   return {

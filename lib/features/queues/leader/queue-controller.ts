@@ -114,7 +114,8 @@ export class QueueController implements Controller {
   ): AsyncGenerator<JobEnding[]> {
     if (this.#isStopped) return
     this.#startHeartbeats()
-    const [{ store }, queue] = [this.#deps, keyIn(namespace, name)]
+    const { store } = this.#deps
+    const queue = keyIn(namespace, name)
     const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
     const find = (id: string, version = 0): JobRecord | undefined => {
       const stored = this.#queues.index(queue).get(id)
@@ -166,10 +167,8 @@ export class QueueController implements Controller {
       const nowMs = this.#deps.store.time.now()
       this.workers.notifyOfPrefetch(queue)
       // Check again when a tidy is due, when a woken worker has not responded, or when the rate limit allows more starts.
-      const [tidyMs, wakeMs] = [
-        this.#tidyAtMs(queue),
-        Math.min(this.workers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
-      ]
+      const tidyMs = this.#tidyAtMs(queue)
+      const wakeMs = Math.min(this.workers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs))
       if (tidyMs <= nowMs) void this.#tidy(queue)
       this.#scheduleCheck(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
     }
@@ -207,7 +206,8 @@ export class QueueController implements Controller {
   }
 
   async #tidy(queue: string): Promise<void> {
-    const [{ store, logger }, record] = [this.#deps, this.#queues.record(queue)]
+    const { store, logger } = this.#deps
+    const record = this.#queues.record(queue)
     if (record === undefined) return
     this.#tidying.add(queue)
     try {

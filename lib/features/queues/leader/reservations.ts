@@ -42,7 +42,8 @@ export class JobReservations {
   }
 
   async #wait(reservation: JobReservation, over: AbortSignal): Promise<void> {
-    const [{ clock }, { forMs }] = [this.#deps, reservation]
+    const { clock } = this.#deps
+    const { forMs } = reservation
     // A holder that has closed its lease may be a client, which has no address.
     if (forMs < reserveMs.blocked) return await pause(clock, forMs, over)
     const endMs = clock.now() + forMs

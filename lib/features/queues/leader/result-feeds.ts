@@ -37,7 +37,9 @@ export class ResultFeeds {
     const waits = new Map<string, Wait>()
     this.#readers.add(reader)
     for (const { id, version, job } of jobs) {
-      const [wait, key, name] = [{ id, version, reader, addedIn: job?.addedIn }, jobKey(queue, id), `${version} ${id}`]
+      const wait = { id, version, reader, addedIn: job?.addedIn }
+      const key = jobKey(queue, id)
+      const name = `${version} ${id}`
       if (waits.has(name)) continue
       waits.set(name, wait)
       if (job === undefined || isFinished(job)) reader.unsent.set(wait, job)

@@ -18,7 +18,8 @@ export function scheduleHandlers({
   const schedules = () => store.view().queues.schedules
   return {
     async 'queues.schedule'(request, context) {
-      const [{ queue, job, timing }, wallMs] = [request, Math.floor(clock.wallMs())]
+      const { queue, job, timing } = request
+      const wallMs = Math.floor(clock.wallMs())
       const [label, key] = [`queue ${queue}: schedule`, jobKey(keyIn(context.namespace, queue), job[0])]
       // Validated again here, because the caller's version of Node may know time zones that the leader's does not.
       if ('cron' in timing) checkCron(label, timing)

@@ -72,7 +72,8 @@ function empties(blank: Blank, change: Change): boolean {
   const { key, was, now } = change
   if (blank.isInherited) return now === undefined && change.path === `task.env.${blank.variable}`
   // The list form of `environment` and `labels` has the key in its text.
-  const [before, after] = [blank.before.startsWith(`${key}=`) ? blank.before.slice(key.length + 1) : blank.before, blank.after]
+  const before = blank.before.startsWith(`${key}=`) ? blank.before.slice(key.length + 1) : blank.before
+  const after = blank.after
   if (before + after === '') {
     const isItem = blank.key === undefined && key.endsWith('[]')
     return isItem ? now === '' : !now && (blank.before !== '' || blank.key === key)

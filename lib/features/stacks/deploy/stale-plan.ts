@@ -24,7 +24,8 @@ export function versionOf({ services: { update, unchanged, remove }, newest, rol
  * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT
  */
 export function rejectStalePlan(prepared: PreparedDeploy, expected: number | undefined): void {
-  const [version, { stack, services, rollbackTo }] = [versionOf(prepared), prepared]
+  const version = versionOf(prepared)
+  const { stack, services, rollbackTo } = prepared
   if (expected === undefined || expected === version) return
   const names = {
     create: services.create.map(({ name }) => name),

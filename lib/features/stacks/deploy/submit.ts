@@ -36,7 +36,9 @@ export async function runOnLeader(
   builtImages: readonly string[],
 ): Promise<void> {
   // Plan the steps as the leader will, to learn which specs it needs, and whether it waits for or stops any service.
-  const [releases, planner, { isDetached }] = [releasesOver(flow.calls), new ReleasePlanner(intent), intent]
+  const releases = releasesOver(flow.calls)
+  const planner = new ReleasePlanner(intent)
+  const { isDetached } = intent
   // `seen` lets the leader detect that a service has changed since this client read it.
   const services = intent.services.map(({ name, action, found, starts }) => ({
     name,

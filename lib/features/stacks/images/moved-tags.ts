@@ -49,7 +49,8 @@ export async function warnOfPlannedBuilds(flow: Workflow, rebuilt: readonly Serv
 /** @param planned The stack before its builds, in which services still have the images that they run. */
 export async function warnOfRebuiltImages(flow: Workflow, planned: Stack, { update }: DeployPlan<Service>): Promise<void> {
   for (const { current, spec } of update) {
-    const [was, before] = [imageText(current.spec.task), planned.services.find(({ name }) => name === spec.name)]
+    const was = imageText(current.spec.task)
+    const before = planned.services.find(({ name }) => name === spec.name)
     const isRebuilt = before !== undefined && imageText(before.task) === was && imageText(spec.task) !== was
     if (!isRebuilt || current.running === 0 || current.job !== undefined || !(await hasData(flow, current))) continue
     flow.warn('image', `${spec.name} has data, and restarts because its build gave a new image; ${rebuildAdvice}`)

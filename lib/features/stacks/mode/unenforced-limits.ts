@@ -21,7 +21,8 @@ export function admitLimits(
 ): readonly Remark[] {
   if (!hosts.some(({ unenforced }) => unenforced?.length)) return []
   const texts = written.flatMap((spec) => {
-    const [own, { task, mode }] = [hostsFor(spec, { hosts }), resolveServiceSpec(spec).resolved]
+    const own = hostsFor(spec, { hosts })
+    const { task, mode } = resolveServiceSpec(spec).resolved
     if (mode.replicas === 0 && spec.autoscale === undefined) return []
     // The survey describes a node's container engine, and not its other drivers.
     const reasons = own.map((host) => whyUnenforced(task.limit, engineDriverOf(host) === driverOf(task) ? host.unenforced : []))

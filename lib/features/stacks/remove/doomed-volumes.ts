@@ -35,7 +35,9 @@ export interface VolumeChoice {
 
 export function doomedVolumes(volumes: readonly Volume[], removals: readonly VolumeRemovalInput[]): VolumeChoice {
   const leaving = new Set(removals.flatMap(({ specs, jobs = [] }) => [...specs.map(({ name }) => name), ...jobs]))
-  const [doomed, retained, unseen] = [new Map<string, string>(), new Set<string>(), new Set<string>()]
+  const doomed = new Map<string, string>()
+  const retained = new Set<string>()
+  const unseen = new Set<string>()
   for (const { stack, specs, isEntireStack, declared } of removals) {
     const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
     // One declaration as external is enough, because that of a removed service may be outdated.

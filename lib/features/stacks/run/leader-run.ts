@@ -202,7 +202,9 @@ class LeaderRun {
   #blockerFor(step: ReleaseStep): SkeinError | undefined {
     const { type } = step
     const { store, clock } = this.#deps
-    const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]
+    const view = store.view()
+    const run = this.#read()?.run
+    const { stack } = this.#ref
     if (run === undefined) return supersededDeployError(view, this.#ref)
     if (run.failure !== undefined || type === 'end') return undefined
     const { key } = run.submitter
@@ -303,7 +305,9 @@ class LeaderRun {
     warning: () => Pick<ReleaseStepResult, 'warning'>,
   ): ControlCaller {
     const { store, clock } = this.#deps
-    const [control, { namespace }, { key, ...named }] = [this.#deps.control(), this.#ref, submitter]
+    const control = this.#deps.control()
+    const { namespace } = this.#ref
+    const { key, ...named } = submitter
     // Lets the write declare routes and ports that another service of the stack has. `keeps` lists those that this service goes
     // on serving until a successor takes them.
     const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.addressesRetainedBy(step.name) }

@@ -42,7 +42,8 @@ export function takeoverActionsOf(view: StoreView, release: Release, now: Instan
   const { run } = release
   if (run?.failure === undefined || run.takeovers.length === 0 || nextStep(run) !== undefined) return []
   // The fence records the stack's latest deploy or removal, and `place` is a deploy's sequence number.
-  const [fence, later] = [view.stackFence(release), view.releasesOf(release).filter(({ number }) => number > release.number)]
+  const fence = view.stackFence(release)
+  const later = view.releasesOf(release).filter(({ number }) => number > release.number)
   const isOvertaken = [run.failure, ...run.results].some(({ error }) => error?.code === 'ERR_SKEIN_VERSION_CONFLICT')
   if (!isOvertaken || fence === undefined || fence.place <= run.place || fence.kind === 'removal') return []
   // A later release with a `run` was submitted to the leader, and has inherited the takeovers.

@@ -95,7 +95,8 @@ export function foundService({ id, version, specVersion, spec, ports = [], desir
 export function goalsOf(intent: ReleaseIntent<unknown>, run: RunProgress): (service: Service) => ServiceGoal {
   const versions = awaitedVersions(intent, run)
   return (service) => {
-    const [{ specVersion: _, ...goal }, { specVersion }] = [goalAfter('deploy', service), versions.get(service.name) ?? service]
+    const { specVersion: _, ...goal } = goalAfter('deploy', service)
+    const { specVersion } = versions.get(service.name) ?? service
     return {
       ...goal,
       ...(specVersion !== undefined && { specVersion }),
@@ -177,7 +178,8 @@ async function writeHeld(context: StepContext, step: ServiceStep, found: FoundSe
   // The release's own earlier writes are not an operator's changes.
   const isUntouched = !writtenBy(run, 'withdraw', 'stop', 'write').has(step.name)
   for (;;) {
-    const [held, now] = [specOfStep(planner, step, found) ?? found.spec, await findService(flow, found.id)]
+    const held = specOfStep(planner, step, found) ?? found.spec
+    const now = await findService(flow, found.id)
     const { spec, warning } = heldWrite(held, found, now && !isUntouched ? { ...now, spec: found.spec } : now)
     if (warning !== undefined) flow.warn('rollout', warning)
     if (spec === undefined || now === undefined) return undefined

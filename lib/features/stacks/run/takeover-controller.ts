@@ -37,7 +37,8 @@ async function carryOut(
   { namespace, run }: Release,
   ending: Exclude<TakeoverAction, { type: 'wait' }>,
 ): Promise<void> {
-  const [{ key: _key, ...named }, { id: ref, version }] = [run?.submitter ?? {}, ending.service]
+  const { key: _key, ...named } = run?.submitter ?? {}
+  const { id: ref, version } = ending.service
   const head = { requestId: nanoid(), namespace, deadlineMs: 30_000, principal: { ...named, role: 'operator' } } as const
   if (ending.type === 'remove') await deps.control().carryOut('services.remove', { ref }, head)
   else await deps.control().carryOut('services.replace', { ref, version, spec: ending.spec }, head)

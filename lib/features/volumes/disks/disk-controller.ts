@@ -122,7 +122,8 @@ export class DiskController {
    */
   async #compareCopies(record: Node): Promise<void> {
     const { store, engines } = this.#deps
-    const [{ signal }, { id: node }] = [this.loop, record]
+    const { signal } = this.loop
+    const { id: node } = record
     const before = [...store.view().dataCopies()]
     const inventory = { node, before, volumes: await engines.call(node, 'listVolumes', {}, engineCallTimeoutMs, signal) }
     const gone = missingCopies(store.view(), inventory)

@@ -117,7 +117,8 @@ function stopWriters(
   const held = new Set<string>()
   const ops: Op[] = []
   for (const task of grown.length === 0 ? [] : view.tasksOfNode(node)) {
-    const [service, own] = [view.service(task.service), grown.filter((reading) => mayHaveWritten(view, task, reading, nowMs))]
+    const service = view.service(task.service)
+    const own = grown.filter((reading) => mayHaveWritten(view, task, reading, nowMs))
     if (service === undefined || own.length === 0) continue
     // A one-off job gets no hold, because that is how users delete files. It is failed only if the data grew while it ran.
     if (!mayCleanUp(service)) held.add(service.id)

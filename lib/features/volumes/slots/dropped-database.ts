@@ -22,7 +22,8 @@ type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function rejectDroppedDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
-  const [view, { image }] = [deps.store.view(), next.task]
+  const view = deps.store.view()
+  const { image } = next.task
   // Without a digest, the engine's image may differ from the one that the tasks will get.
   if (service === undefined || !image?.includes('@') || image === service.spec.task.image) return
   const mounted = (next.task.mounts ?? []).map(({ target }) => posix.resolve(target))

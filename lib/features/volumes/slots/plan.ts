@@ -46,7 +46,8 @@ interface Subject {
 
 export function planSlotVolumes(view: StoreView, nowMs: number): readonly Op[] {
   const ofBindings = [...view.automaticVolumes()].flatMap((binding) => {
-    const [{ automatic, name }, node] = [binding, volumeOwnerOf(view, binding.name)?.node]
+    const { automatic, name } = binding
+    const node = volumeOwnerOf(view, binding.name)?.node
     if (automatic === undefined || node === undefined) return []
     const transfer = activeTransferOf(view, [name])
     return transfer === undefined ? opsOfBinding(view, { binding, automatic, node }) : opsOfTransfer(view, transfer)
@@ -99,7 +100,9 @@ function opsOfBinding(view: StoreView, subject: Subject): readonly Op[] {
  */
 function retirementOf(view: StoreView, subject: Subject): { expires: boolean; isMissed?: boolean } | undefined {
   const { binding, automatic, node } = subject
-  const [service, slot, path] = [view.service(automatic.service), slotOf(binding.name), pathOf(binding.name)]
+  const service = view.service(automatic.service)
+  const slot = slotOf(binding.name)
+  const path = pathOf(binding.name)
   const isLost = hasLostItsSlot(view, { service: automatic.service, slot, path }) || (slot === 0 && !view.node(node))
   if (service === undefined || isLost) return { expires: true }
   if (automatic.hold === 'transfer') return undefined

@@ -151,7 +151,8 @@ export function inspectionOps(view: StoreView, binding: VolumeBinding, { state, 
 export function isCandidate(view: StoreView, binding: VolumeBinding): boolean {
   const service = binding.automatic?.hold === 'none' ? view.service(binding.automatic.service) : undefined
   if (service === undefined || !mayHoldDatabase(view, binding)) return false
-  const [last, rivals] = [lastRunOf(view, service.id, slotOf(binding.name)), rivalsOf(view, service, binding)]
+  const last = lastRunOf(view, service.id, slotOf(binding.name))
+  const rivals = rivalsOf(view, service, binding)
   if (last === undefined) return currentAmong([binding, ...rivals]) === binding
   const isOfLastRun = binding.automatic?.tasks.includes(taskId(last)) === true
   return isOfLastRun || (rivals.length === 0 && last.node === volumeOwnerOf(view, binding.name)?.node)

@@ -60,7 +60,8 @@ export function placeOp(view: StoreView, stack: StackNode, to: Node, has: readon
 
 /** Changes no record. The stack's node must be in the cluster. @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS */
 export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node, request: MoveRequest): Promise<PreparedMove> {
-  const [view, { id, to }] = [deps.store.view(), request]
+  const view = deps.store.view()
+  const { id, to } = request
   if (from.state !== 'ready')
     throw transferError(
       `stack ${stack.stack} cannot be moved: ${from.name} is ${from.state}; bring it back, or give it up with \`skein node rm ${from.name}\` and restore the stack`,
@@ -80,7 +81,8 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
       request,
     )),
   )
-  const [names, of] = [bindingsMovingWithStack(view, stack), { stack: stack.stack, ...inNamespace(stack.namespace) }]
+  const names = bindingsMovingWithStack(view, stack)
+  const of = { stack: stack.stack, ...inNamespace(stack.namespace) }
   const plan = names.length === 0 ? undefined : await movePlan(deps, id, names, to, [], { ...of, has: [] })
   const [files, has] = [[] as string[], [] as string[]]
   for (const [index, project] of paths.entries()) {
@@ -104,7 +106,9 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
  * volumes that the drain would have to move. @throws as `prepareMove`
  */
 export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: string) => string, signal: AbortSignal) {
-  const [view, ops, plans] = [deps.store.view(), [] as Op[], [] as TransferPlan[]]
+  const view = deps.store.view()
+  const ops = [] as Op[]
+  const plans = [] as TransferPlan[]
   for (const stack of composeStacks(view)) {
     if (stack.node !== from.name) continue
     const names = bindingsMovingWithStack(view, stack)
@@ -184,7 +188,8 @@ async function checkPresentFiles(
   from: Node,
   request: MoveRequest,
 ): Promise<readonly string[]> {
-  const [{ to, force }, lines] = [request, [] as string[]]
+  const { to, force } = request
+  const lines = [] as string[]
   for (const project of present)
     if (await differs(deps, project, from, request))
       lines.push(`${to.name} already has ${project.path}, which differs from that on ${from.name}`)

@@ -32,7 +32,8 @@ export async function* exportFrames(
   { name, dataCopy, live, have = new Uint8Array(), mustBeIntact }: Export,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const [{ engines, bulk }, view] = [deps, () => deps.store.view()]
+  const { engines, bulk } = deps
+  const view = () => deps.store.view()
   const node = dataCopy === undefined ? senderOf(view(), name).id : (nodeOfCopy(view(), dataCopy)?.id ?? dataCopy.node)
   const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
   const location = dataCopy === undefined ? { source } : snapshotLocationsOf(dataCopy)[dataCopy.sources.indexOf(source)]

@@ -335,7 +335,8 @@ export function transferHandlers(
     // A node asks whether a round of copying (`pass`), or without `pass` a deletion, is still wanted. Its instruction may have
     // come from a former leader.
     'volumes.confirm': async ({ ref, id, pass }) => {
-      const [transfer, copy] = [[...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id), view().dataCopy(id)]
+      const transfer = [...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id)
+      const copy = view().dataCopy(id)
       if (pass === undefined) return copy?.isDropped === true && nodeOfCopy(view(), copy)?.id === ref
       return transfer !== undefined && isActive(transfer) && transfer.pass === pass && transfer.to.node === ref
     },
@@ -393,7 +394,8 @@ function untouchedBy(view: StoreView, { spare = '', names }: Transfer): readonly
 
 function presentRestore(view: StoreView, transfer: Transfer): Partial<VolumeTransfer> {
   const { leg, warnings } = transfer
-  const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
+  const undo = undoCopyOf(view, transfer)
+  const untouched = untouchedBy(view, transfer).map(unscopedData)
   return {
     ...(leg && isActive(transfer) && { leg }),
     ...(warnings && { warnings }),

@@ -30,7 +30,8 @@ export async function inPlaceLocations(deps: TransferDeps, copy: DataCopy, signa
  */
 export async function arrivalOps({ store, engines }: TransferDeps, id: string, copy: DataCopy): Promise<readonly Op[]> {
   const { node, nodeName, sources, sizeBytes } = copy
-  const [[source = ''], [name = '']] = [sources, copy.names]
+  const [source = ''] = sources
+  const [name = ''] = copy.names
   const [inspection] = await engines.call(node, 'inspectData', { sources }, inspectTimeoutMs)
   // The mark is a fingerprint against which later tasks check the data. `unseenMark` stands for a path that the peer cannot see.
   const mark =

@@ -30,7 +30,8 @@ export function bytesAboveFifth({ sizeBytes, freeBytes }: DiskRoom): number {
 
 /** Runs before the first byte is copied, and deletes older snapshots if that is enough. Resolves with why there is no space. */
 export async function lackBeforeCopy(deps: Deps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
-  const [{ store }, { from, names }] = [deps, transfer]
+  const { store } = deps
+  const { from, names } = transfer
   const found = await surveyData(deps, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
   signal.throwIfAborted()
   if (found === undefined)

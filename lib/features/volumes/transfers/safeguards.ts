@@ -39,7 +39,8 @@ export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, pre
     throw transferError(
       `the ${describeData(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
-  const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
+  const mayStage = fits === 'everything' || fits === 'no-undo'
+  const maySave = fits === 'everything' || fits === 'unstaged'
   const consequence = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
   const unstaged = `there is not enough disk space to fetch the snapshot before the tasks stop; if ${from.nodeName} is lost meanwhile, ${consequence}`
   const warnings = [...(maySave ? [] : [noUndoWarning(lack)]), ...(mayStage ? [] : [unstaged])]

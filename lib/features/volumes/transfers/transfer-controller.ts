@@ -82,7 +82,9 @@ export class TransferController {
     const count = { passes: 0, errors: 0 }
     for (let transfer = store.view().transfer(id); transfer && isActive(transfer); transfer = store.view().transfer(id)) {
       if (stopping.aborted) return
-      const [{ phase, leg }, work, step] = [transfer, workOf(store.view(), transfer), new AbortController()]
+      const { phase, leg } = transfer
+      const work = workOf(store.view(), transfer)
+      const step = new AbortController()
       this.#steps.set(step, () => {
         const now = store.view().transfer(id)
         return now?.phase !== phase || now.leg !== leg || workOf(store.view(), now) !== work
@@ -113,7 +115,8 @@ export class TransferController {
 
   async #runStep(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
     if (work === 'prepare') return await prepareTransfer(this.#deps, was, signal)
-    const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
+    const { id, leg = 'write' } = was
+    const pass = was.pass + 1
     await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
     const { changedBytes, totalBytes: sizeBytes } = await this.#progress.track(id, (progressed) =>
       runPass(this.#deps, { ...was, pass }, signal, progressed),

@@ -51,7 +51,8 @@ export function sharedData(view: StoreView): readonly SharedData[] {
 
 /** A task in its restart delay counts too, because a second server often crashes on the first one's lock. */
 function writtenBy(view: StoreView, service: Service, task: Task): readonly Omit<SharedData, 'writers'>[] {
-  const [{ node }, spec] = [task, view.spec(task.service, task.specVersion)]
+  const { node } = task
+  const spec = view.spec(task.service, task.specVersion)
   if (node === undefined || spec === undefined || !isMeantToRun(task) || isTerminal(task.observed)) return []
   const ids = { 'Node.ID': node, 'Task.ID': String(task.handle), 'Task.Name': String(task.handle) }
   const fill = (text: string) => fillTemplates(fillForSlot(text, spec, service.id, task.slot), ids)

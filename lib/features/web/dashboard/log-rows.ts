@@ -33,7 +33,10 @@ export async function* logRows(
   query: URLSearchParams,
   signal: AbortSignal,
 ): AsyncGenerator<LogBatch> {
-  const [grep, stream, since, until] = [query.get('grep'), query.get('stream'), timeOf(query, 'since'), timeOf(query, 'until')]
+  const grep = query.get('grep')
+  const stream = query.get('stream')
+  const since = timeOf(query, 'since')
+  const until = timeOf(query, 'until')
   const filter: LogSearchOptions = {
     ...{ signal, since, until },
     ...(grep && { grep, ignoreCase: true, traces: true }),

@@ -62,7 +62,8 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
     return { job: job && jobDetails(job) }
   },
   async schedules({ cluster, ref, query, signal }) {
-    const [{ queues, name }, after] = [scopeOf(cluster, ref), query.get('after') ?? undefined]
+    const { queues, name } = scopeOf(cluster, ref)
+    const after = query.get('after') ?? undefined
     const { items, next } = await queues.schedules(name, { after, limit: jobsPerPage, signal })
     return { rows: items.map(scheduleRow), after, next }
   },

@@ -66,7 +66,8 @@ export class TopicChannel {
     if (this.#listening !== undefined) return
     this.#listening = new AbortController()
     this.member?.on('member', this.#onMember)
-    const [{ signal }, report] = [this.#listening, (error: unknown) => this.report(error)]
+    const { signal } = this.#listening
+    const report = (error: unknown) => this.report(error)
     this.#listen(this.#topicOf('all'), 'receive', signal).catch(report)
     this.#listen(this.#topicOf(this.id), 'receiveResponse', signal).catch(report)
   }

@@ -140,7 +140,8 @@ function amountsOf(flags: Flags): SettingsChange {
         return value === undefined ? [] : [[field, value === 'none' ? null : value]]
       }),
     )
-  const [quota, defaults] = [{ ...(flags.quota as Flags), ...valuesOf(quotaFlags) }, valuesOf(defaultFlags)]
+  const quota = { ...(flags.quota as Flags), ...valuesOf(quotaFlags) }
+  const defaults = valuesOf(defaultFlags)
   return {
     ...(Object.keys(quota).length > 0 && { quota }),
     ...(Object.keys(defaults).length > 0 && { defaults }),

@@ -107,7 +107,8 @@ async function jobs(
   name: string,
   o: { readonly state?: QueueJobState; readonly limit?: number },
 ): Promise<ExitCode> {
-  const [{ queues, version }, { state, limit = 100 }] = [await requireQueue(session, name), o]
+  const { queues, version } = await requireQueue(session, name)
+  const { state, limit = 100 } = o
   const { items, hasMore } = await firstItems(limit, (page) => queues.jobs(name, { ...session.call, state, ...page }))
   const columns: readonly Column<QueueJobSummary>[] = [
     { head: 'ID', text: ({ id }) => id },

@@ -53,7 +53,8 @@ async function upgrade(
   // upgraded.
   const time = new Date(deps.clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '')
   const defaultBackupPath = join(dirname(contextsFile(deps) ?? ''), 'backups', `before-upgrade-${time}.skein`)
-  const [backup, node] = [resolve(deps.cwd, flags.backup ?? defaultBackupPath), flags.node && resolve(deps.cwd, flags.node)]
+  const backup = resolve(deps.cwd, flags.backup ?? defaultBackupPath)
+  const node = flags.node && resolve(deps.cwd, flags.node)
   const { upgradeServers } = await import('../../servers/index.js')
   const change = await upgradeServers({
     ...installerFlags(flags),

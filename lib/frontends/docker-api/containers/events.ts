@@ -63,7 +63,8 @@ export function containerEventsOf(deps: DockerApiDeps): (change: ObjectChange, a
     if (change.kind === 'service') keep(object.id, object as Service)
     if (change.kind !== 'task') return []
     const task = { ...(object as Task), away: false }
-    const [was, now] = [change.was as Task | undefined, change.type === 'set' ? (object as Task) : undefined]
+    const was = change.was as Task | undefined
+    const now = change.type === 'set' ? (object as Task) : undefined
     const actions = [...actionsOf(was, now)]
     // Skip the look-up of the service if there would be no event even with a health check.
     if (actions.length === 0 && !(now && healthChangeOf(was, now, { isChecked: true }))) return []

@@ -140,7 +140,9 @@ export function mountsOf({ template: { mounts = [] } }: ApiContainer) {
 
 /** Formats a duration as Docker's tools do. */
 export function durationText(ms: number): string {
-  const [seconds, minutes, hours] = [Math.floor(ms / 1000), Math.floor(ms / 60_000), Math.round(ms / 3_600_000)]
+  const seconds = Math.floor(ms / 1000)
+  const minutes = Math.floor(ms / 60_000)
+  const hours = Math.round(ms / 3_600_000)
   if (seconds < 1) return 'Less than a second'
   if (seconds < 60) return seconds === 1 ? '1 second' : `${seconds} seconds`
   if (minutes < 60) return minutes === 1 ? 'About a minute' : `${minutes} minutes`

@@ -91,7 +91,8 @@ function containerStatusOf(task: Task) {
 }
 
 function errorOf(task: Task): string | undefined {
-  const [{ observed, why }, reason] = [task, taskReason(task)]
+  const { observed, why } = task
+  const reason = taskReason(task)
   if (why === '' || reason.code === 'waiting-for-node') return undefined
   if (observed === 'pending') return `no suitable node (${reason.code === 'unschedulable' ? reason.detail : why})`
   if (observed !== 'failed' && observed !== 'rejected') return undefined

@@ -155,7 +155,8 @@ async function readSent(
   if (Mode === 'dnsrr' && Ports.some(({ PublishMode }) => PublishMode === 'ingress'))
     throw rpcError('InvalidArgument', "EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
   const networks = spec.TaskTemplate?.Networks === undefined ? [] : (await cluster.networks.list({}, call)).items
-  const [sent, isEcho] = [withNames(spec, networks), Boolean(readRuntime(input, '').TaskTemplate?.Runtime)]
+  const sent = withNames(spec, networks)
+  const isEcho = Boolean(readRuntime(input, '').TaskTemplate?.Runtime)
   const isRouted = networks.some(
     ({ name, routed }) => routed && sent.TaskTemplate?.Networks?.some(({ Target }) => Target === name),
   )

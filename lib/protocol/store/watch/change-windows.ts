@@ -92,7 +92,8 @@ export class ChangeWindows {
 
   /** Drops the oldest changes until the rest is within the limits. */
   #trim(name: string, window: Window, bytesMax = Number.POSITIVE_INFINITY): void {
-    const [{ changes }, before] = [window, bytesOf(window)]
+    const { changes } = window
+    const before = bytesOf(window)
     const isOver = (count: number): boolean =>
       count > retainedMax || window.valueBytes > watchBufferBytesMax || window.valueBytes + count * changeBytes > bytesMax
     let cut = 0

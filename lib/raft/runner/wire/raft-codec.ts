@@ -178,6 +178,8 @@ function packSnapshot(packer: Packer, { index, term, confState, data }: Snapshot
 
 function unpackSnapshot(reader: Unpacker): Snapshot {
   reader.tuple(4)
-  const [index, term, confState] = [reader.natural(), reader.natural(), unpackConfState(reader)]
+  const index = reader.natural()
+  const term = reader.natural()
+  const confState = unpackConfState(reader)
   return { index, term, confState, data: reader.nil() ? noBytes : reader.bytes() }
 }

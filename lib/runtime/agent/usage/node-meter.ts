@@ -44,7 +44,8 @@ export class NodeMeter {
   /** Call when a proxy has reported, so that a change of the load does not wait for a round. */
   publish(): void {
     if (this.#cancel === undefined) return
-    const [rows, { byId, isBlind }] = [this.#tasks.rows(), this.#deps.traffic()]
+    const rows = this.#tasks.rows()
+    const { byId, isBlind } = this.#deps.traffic()
     // Traffic is counted by service id and by task id. Only the services' counts are published.
     for (const [id, traffic] of byId) if (parseTaskId(id) === undefined) rows.set(id, { ...rows.get(id), traffic })
     this.#writer.write(rows, isBlind, this.#deps.clock.now())

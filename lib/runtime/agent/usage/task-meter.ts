@@ -75,7 +75,8 @@ export class TaskMeter {
     const rows = new Map<string, UsageRow>()
     const sumOf = (total: number | undefined) => (total === undefined ? undefined : { total, tasks: 1 })
     for (const { service, isReady, resources, gauge } of this.#entries.values()) {
-      const [{ cpus, memoryBytes }, { metric, metricFault }] = [resources, gauge]
+      const { cpus, memoryBytes } = resources
+      const { metric, metricFault } = gauge
       if ((cpus ?? memoryBytes ?? metric ?? metricFault) === undefined) continue
       const row = isReady
         ? definedFields({ cpus: sumOf(cpus), memoryBytes: sumOf(memoryBytes), metric: sumOf(metric), metricFault })
@@ -95,7 +96,9 @@ export class TaskMeter {
     entry.requestedAtMs = clock.now()
     try {
       const usage = await unit.usage?.()
-      const [before, seconds, atMs] = [entry.cpu, amountOf(usage?.cpuSeconds), clock.now()]
+      const before = entry.cpu
+      const seconds = amountOf(usage?.cpuSeconds)
+      const atMs = clock.now()
       entry.cpu = seconds === undefined ? undefined : { seconds, atMs }
       // CPU time decreases when a process exits whose parent is outside the task. The rate is then negative, and counts as
       // unknown.

@@ -346,7 +346,9 @@ export class ContainerUnit implements Unit {
 
   /** Resolves with the task's end, or with the container if `docker restart` has started it again. */
   async #afterExit(found: Inspected): Promise<UnitEnd | Inspected> {
-    const [{ engine, entered }, { signal }, { ExitCode: code, StartedAt }] = [this.#parts, this.#stopping, found.State]
+    const { engine, entered } = this.#parts
+    const { signal } = this.#stopping
+    const { ExitCode: code, StartedAt } = found.State
     const isOurs = this.#isSignalled || this.#evictionReason !== undefined
     if (!isOurs && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
       return { code, why: hostEndText(found.State) }

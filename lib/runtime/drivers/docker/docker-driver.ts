@@ -410,7 +410,8 @@ export class DockerDriver {
   }
 
   async #createConnected(task: Assigned, made: TaskResources, signal: AbortSignal): Promise<void> {
-    const [{ dir }, { networks, ...around }] = [this.#host, made.plan as ContainerPlan]
+    const { dir } = this.#host
+    const { networks, ...around } = made.plan as ContainerPlan
     made.id = await this.#limit(() => this.#create(task, { ...around, retained: this.retained.ledger.keyOf(task) }, signal))
     // These containers must not outlive the peer: those of a peer without a data directory, of a self-fencing task (which must
     // never run twice), and of a task with an attached caller.

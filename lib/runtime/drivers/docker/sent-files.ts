@@ -84,7 +84,8 @@ export class SentFiles {
       const { mount, volume, at } = use
       await this.#update(use, 'if-new', signal)
       const { Mountpoint } = await this.#parts.engine.read<Dockerode.VolumeInspectInfo>(`/volumes/${volume}`, { signal })
-      const [Source, ReadOnly] = [posix.join(Mountpoint, rootName, mount.subpath ?? ''), mount.readOnly === true]
+      const Source = posix.join(Mountpoint, rootName, mount.subpath ?? '')
+      const ReadOnly = mount.readOnly === true
       // Only the short form creates a missing path.
       if (at === undefined) mounts.Binds.push(`${Source}:${mount.target}:${ReadOnly ? 'ro' : 'rw'}`)
       else
@@ -288,7 +289,8 @@ export class SentFiles {
 
   /** Checks whether tasks have changed a copy, once its last task has ended. Otherwise resolves with undefined. */
   async #lastCheck(use: Use, container: string): Promise<FilesReport | undefined> {
-    const [{ uses }, { copy }] = [this.#volume(use), use.mount]
+    const { uses } = this.#volume(use)
+    const { copy } = use.mount
     if (copy === undefined || uses.size > 0) return undefined
     const { isUnchanged } = await import('./files-copy.js')
     if (use.at !== undefined && (await isUnchanged({ engine: this.#parts.engine, container, at: use.at })))

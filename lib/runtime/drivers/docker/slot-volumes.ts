@@ -182,7 +182,8 @@ export async function findSlotVolumes(
     for (const { Name } of container.Mounts ?? []) users.set(Name, [...(users.get(Name) ?? []), taskOf(container)])
   const found: FoundVolume[] = []
   for (const volume of volumes) {
-    const [{ Labels, CreatedAt = '' }, { name, source, path }] = [volume, attachedVolumeOf(volume)]
+    const { Labels, CreatedAt = '' } = volume
+    const { name, source, path } = attachedVolumeOf(volume)
     const [, service, number] = /^(\w{1,64})\.(\d{1,9})$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
     if (service === undefined || (name !== source && !isAnonymous(source))) continue
     // An anonymous volume's labels are on a placeholder volume, which is removed once the data volume is gone.

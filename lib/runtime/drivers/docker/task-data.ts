@@ -100,7 +100,8 @@ export class TaskData {
 
   /** Records the slot's volumes of a container that was started before the peer restarted. */
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
-    const [{ engine }, owner] = [this.#parts, this.#ownerOf(task, { isGlobal: false })]
+    const { engine } = this.#parts
+    const owner = this.#ownerOf(task, { isGlobal: false })
     const paths = imagePathsOf(Object.keys(container.Config.Volumes ?? {}), task.spec.mounts)
     const anonymous = anonymousPathsOf(task).filter((path) => !paths.includes(path))
     const attached = paths.length === 0 ? [] : await adoptVolumes(engine, task, owner, paths, container)

@@ -79,7 +79,8 @@ export function restoreAfterLogout(root: string, files: readonly string[], makeR
 /** Restores a deleted file from its open descriptor. It is renamed into place, because its task may read it at any time. */
 function copyBack(descriptor: number, temporary: string, file: string): void {
   const deleted = `/proc/self/fd/${descriptor}`
-  const [{ mode, uid, gid }, data] = [statSync(deleted), readFileSync(deleted)]
+  const { mode, uid, gid } = statSync(deleted)
+  const data = readFileSync(deleted)
   writeFileSync(temporary, data, { mode: 0o600 })
   data.fill(0)
   chmodSync(temporary, mode)

@@ -97,7 +97,9 @@ export function writeAttributes(file: string, path: string, wanted: Attributes =
     ...Object.keys(wanted).filter((name) => wanted[name] !== present[name]),
   ]
   for (const name of changed) {
-    const [at, key, value] = [cString(file), cString(name), wanted[name]]
+    const at = cString(file)
+    const key = cString(name)
+    const value = wanted[name]
     const result = value === undefined ? c?.lremovexattr(at, key) : c?.lsetxattr(at, key, cString(value), BigInt(value.length), 0)
     if (result === 0) continue
     const reason = c === undefined ? 'its Node.js lacks node:ffi' : nameOfErrno(c.errno())

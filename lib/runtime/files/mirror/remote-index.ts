@@ -128,7 +128,8 @@ export class RemoteIndex {
   shorten({ path, type, sizeBytes }: Entry): readonly MirrorChange[] {
     const was = this.#known.get(path)
     if (type !== 'file' || was === undefined || was.entry.sizeBytes <= sizeBytes) return []
-    const [entry, { digests, pass }] = [{ ...was.entry, sizeBytes }, was]
+    const entry = { ...was.entry, sizeBytes }
+    const { digests, pass } = was
     // No block has the empty digest, so a block that has lost bytes is sent again.
     for (const index of digests.keys()) if ((index + 1) * mirrorBlockBytes > sizeBytes) digests.set(index, '')
     this.#known.set(path, { entry, digests, pass })

@@ -122,7 +122,9 @@ export class NodeProxy {
     this.#node = node
     this.#peer = peer
     const sockets = new ListeningSockets()
-    const [catalog, local, counters] = [new Catalog(), new LocalTasks(), new IngressCounters()]
+    const catalog = new Catalog()
+    const local = new LocalTasks()
+    const counters = new IngressCounters()
     const balancer = new Balancer(catalog, Math.random)
     this.#tunnels = new TunnelPool({
       fetchTicket: (other, address) => peer('fetchTicket', other, address),

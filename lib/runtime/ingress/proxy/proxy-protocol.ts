@@ -49,7 +49,9 @@ function parseV1(bytes: Buffer): ProxyHeader | 'malformed' | undefined {
 
 function parseV2(bytes: Buffer): ProxyHeader | 'malformed' | undefined {
   if (bytes.length < v2.fixedBytes) return undefined
-  const [command, family, sizeBytes] = [bytes[12], bytes[13], v2.fixedBytes + bytes.readUInt16BE(14)]
+  const command = bytes[12]
+  const family = bytes[13]
+  const sizeBytes = v2.fixedBytes + bytes.readUInt16BE(14)
   if ((command !== v2.local && command !== v2.proxy) || sizeBytes > v2.bytesMax) return 'malformed'
   if (bytes.length < sizeBytes) return undefined
   if (command === v2.local || family === families.unknown || family === families.unix) return { sizeBytes }

@@ -194,7 +194,8 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
     : new BoundedLines<LogLine>(tailLimit, request.tail, 'newest', sources.share)
   const apart = new BoundedLines<LogLine>(tailLimit, Infinity, 'newest', sources.share)
   // By node: how far its lines reach from the requested end, as a time multiplied by `sign`.
-  const [reached, { sign }] = [new Map<string, number>(), together]
+  const reached = new Map<string, number>()
+  const { sign } = together
   const responses = await Promise.all(
     Array.from(sources.nodes, (node) => {
       const timeoutKind = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
@@ -208,7 +209,9 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
   )
   // A busy node cuts its response sooner than the others. A page must end there too, or the next one would skip its lines.
   const cuts = responses.map(({ node, cut }) => (searches && cut === 'full' ? reached.get(node.id) : undefined) ?? -Infinity)
-  const [gathered, ofListed, floorMs] = [together.result(), apart.result(), Math.max(...cuts)]
+  const gathered = together.result()
+  const ofListed = apart.result()
+  const floorMs = Math.max(...cuts)
   const ofAll = { ...gathered, lines: gathered.lines.filter(({ at }) => sign * at.getTime() >= floorMs) }
   const found = [...ofAll.lines, ...ofListed.lines]
   const lines =

@@ -14,7 +14,8 @@ import { isServing } from '../../../orchestrator/task-predicates.js'
 /** @param was The service before the command. */
 export function containerWarnings(view: StoreView, was: Service): readonly string[] {
   const service = view.service(was.id)
-  const [before, spec] = [view.spec(was.id, was.specVersion), service && view.spec(was.id, service.specVersion)]
+  const before = view.spec(was.id, was.specVersion)
+  const spec = service && view.spec(was.id, service.specVersion)
   // Only a spec whose containers can be reused has a container key.
   if (!service || !before || !spec || containerKeyOf(before) === undefined || !hasRollouts(service.spec)) return []
   if (spec.task.networks.some(({ id }) => view.routedNetwork(id)))

@@ -70,7 +70,8 @@ export interface LiveClusterState {
 
 export function presentService(view: StoreView, service: ServiceRecord, isSilent?: LiveClusterState['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
-  const [stop, cancelled] = [stopOf(view, service), cancellationOf(service) ?? cancelledPreDeployOf(view, service)]
+  const stop = stopOf(view, service)
+  const cancelled = cancellationOf(service) ?? cancelledPreDeployOf(view, service)
   const networkProblem = stop ? undefined : networkProblemOf(view, service)
   let running = 0
   for (const [id, count] of view.runningOfService(service.id)) {

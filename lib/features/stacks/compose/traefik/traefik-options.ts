@@ -152,11 +152,9 @@ function rateLimitOf(settings: TraefikSettings): RouteOptions {
 
 function securityHeaders(settings: TraefikSettings): Readonly<Record<string, string>> {
   const when = (key: string, value: string): string | undefined => (settings.flag(key) ? value : undefined)
-  const [seconds, frames, filter] = [
-    settings.count('stsseconds'),
-    when('framedeny', 'DENY'),
-    when('browserxssfilter', '1; mode=block'),
-  ]
+  const seconds = settings.count('stsseconds')
+  const frames = when('framedeny', 'DENY')
+  const filter = when('browserxssfilter', '1; mode=block')
   const transport = [`max-age=${seconds}`, when('stsincludesubdomains', 'includeSubDomains'), when('stspreload', 'preload')]
   settings.label('forcestsheader') // it is always sent, and browsers ignore it over HTTP
   return omitUndefined({

@@ -83,7 +83,8 @@ export function traefikRoutes(
   }
   // One unknown guard stops all routes of the service, because another router may cover the same requests.
   for (const name of names) {
-    const [uses, blocker] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.blocker)?.blocker]
+    const uses = labels.get(`${name}.middlewares`)
+    const blocker = used(name).find((each) => each.blocker)?.blocker
     if (uses === undefined || blocker === undefined) continue
     const { all } = mergeRouters(read(emptyDiagnostics()))
     const message = `no routes are made, because ${blocker}; write \`x-skein-routes\``

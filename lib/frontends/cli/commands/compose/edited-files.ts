@@ -33,7 +33,8 @@ export async function warnOfEdits(session: CliSession, stack: string, services: 
 
 async function compare(session: CliSession, kind: PayloadKind, input: readonly StackConfig[], specs: readonly ServiceSpec[]) {
   if (input.length === 0) return
-  const [cluster, { call, output }] = [await session.cluster(), session]
+  const cluster = await session.cluster()
+  const { call, output } = session
   const hasSameData = async (id: string, data: Uint8Array): Promise<boolean> =>
     kind === 'secret'
       ? await cluster.secrets.matches(id, data, call)

@@ -35,7 +35,8 @@ export async function listFiles(
   path: string | undefined,
   flags: Flags,
 ): Promise<ExitCode> {
-  const [{ output }, { namespace }] = [session, flags]
+  const { output } = session
+  const { namespace } = flags
   const backup = await open(session, url, flags)
   if (volume === undefined) {
     const columns: readonly Column<BackupVolume>[] = [
@@ -73,7 +74,8 @@ export async function getFiles(
   path: string | undefined,
   flags: Flags,
 ): Promise<ExitCode> {
-  const [{ deps, output }, { namespace, output: to = '.', force = false }] = [session, flags]
+  const { deps, output } = session
+  const { namespace, output: to = '.', force = false } = flags
   const [backup, at] = [await open(session, url, flags), { volume, namespace, path }]
   if (to === '-') {
     await writeBytes(deps, backup.read(at))

@@ -93,7 +93,8 @@ export const kvOps = {
 }
 
 function putKey(draft: StoreDraft, op: FieldsOf<typeof put> & InNamespace): void {
-  const [{ key, value, namespace }, { version }] = [op, draft]
+  const { key, value, namespace } = op
+  const { version } = draft
   checkPut(draft, op)
   draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }

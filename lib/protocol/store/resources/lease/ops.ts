@@ -47,7 +47,8 @@ export const leaseOps = {
       // The directory's lock allows one process per node, so the earlier process is gone.
       for (const old of draft.tables.leases.ofNodeBefore(node, epoch)) endLease(draft, old, wallMs)
       rejectWhenFull(draft, namespace, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
-      const [id, { fenceBase = 0 }] = [leaseId(nonce, draft.version), draft.tables.counters]
+      const id = leaseId(nonce, draft.version)
+      const { fenceBase = 0 } = draft.tables.counters
       draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase, ...inNamespace(namespace) } })
     },
   ),

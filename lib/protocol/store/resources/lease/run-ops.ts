@@ -99,7 +99,8 @@ export const runOps = {
 
 /** Creates the duty's record if it is missing. At the limit, it evicts the unclaimed duty that ran longest ago. */
 export function reserveDuty(draft: StoreDraft, claim: LeaseClaim): void {
-  const [{ leases }, { name, kind, sinceMs, namespace }] = [draft.tables, claim]
+  const { leases } = draft.tables
+  const { name, kind, sinceMs, namespace } = claim
   const known = leases.duty(nameKey(claim))
   if (namespace !== undefined && leases.isIdle(nameKey(claim))) reclaimCapacityIn(draft, namespace, claim)
   if (known?.kind === kind) return
@@ -110,7 +111,8 @@ export function reserveDuty(draft: StoreDraft, claim: LeaseClaim): void {
 
 /** The grant starts a run, except for a schedule, whose holder starts each run separately. */
 export function recordGrant(draft: StoreDraft, claim: LeaseClaim): void {
-  const [duty, { timetable, sinceMs }] = [dutyOf(draft, claim), claim]
+  const duty = dutyOf(draft, claim)
+  const { timetable, sinceMs } = claim
   if (timetable === undefined) {
     write(draft, withRun(duty, newRun(draft, claim, sinceMs)))
     return
@@ -154,7 +156,8 @@ function reclaimCapacity(draft: StoreDraft, requester: string): void {
 /** Only claimed duties count towards the quota. Records of unclaimed ones may fill the rest of it, and are evicted when needed. */
 function reclaimCapacityIn(draft: StoreDraft, namespace: string, claim: LeaseClaim): void {
   const { tables } = draft
-  const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]
+  const isNew = tables.leases.duty(nameKey(claim)) === undefined
+  const growth = { subject: `${claim.kind} ${claim.name}`, more: 1 }
   const records = tables.leases.counts('duty')
   if (records.of(namespace) >= (quotaOf(tables, namespace, 'duties') ?? dutiesMax)) {
     rejectOverQuota(tables, namespace, 'duties', growth)

@@ -41,7 +41,8 @@ export const machineOps = {
   'machine.open': operation({ fields: { name: string, version } }, (draft, { name, version: own }) => {
     const { tables, version } = draft
     if (tables.machines.get(name) !== undefined) return
-    const [namespace, { counts }] = [tenantOf(name), tables.machines]
+    const namespace = tenantOf(name)
+    const { counts } = tables.machines
     const size = counts.of(namespace) + 1
     checkNamespace(tables, namespace)
     if (namespace !== undefined)
@@ -76,7 +77,8 @@ export const machineOps = {
     const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
     const endPage = fits ? machine.endPage : machine.endPage + 1
     draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
-    const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
+    const tailCommands = machine.tailCommands + 1
+    const tailBytes = machine.tailBytes + bytesOf([command])
     write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
     draft.result = machine.id
   }),

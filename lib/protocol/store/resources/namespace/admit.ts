@@ -167,7 +167,9 @@ export function rejectSurge(
   growth: QuotaDemand,
 ): void {
   for (const quota of demandNames) {
-    const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, current[quota]), inUnit(quota, growth[quota])]
+    const limit = quotaOf(view, namespace, quota)
+    const used = inUnit(quota, current[quota])
+    const more = inUnit(quota, growth[quota])
     if (limit === undefined || more <= 0 || fitsSurge(view, namespace, quota, current[quota] + growth[quota])) continue
     const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
     const message = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`

@@ -65,7 +65,8 @@ export function evictCompletedJobs(draft: StoreDraft, namespace: string | undefi
 
 /** Frees capacity under a shared limit. Evicts first from the namespace with the most spent jobs, or bytes of them. */
 function evictShared(draft: StoreDraft, namespace: string | undefined, unit: keyof QueueSize, more: number): void {
-  const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
+  const { tables } = draft
+  const quota = quotaOfUnit[unit]
   const [used, spent] = [tables.queues.use[unit], tables.queues.spent[unit]]
   const fits = (): boolean => more <= remainingCapacity(tables, namespace, quota)
   while (!fits()) {
@@ -95,7 +96,8 @@ export function reclaimQueueCapacity(draft: StoreDraft, namespace: string | unde
   evictCompletedJobs(draft, namespace, more)
   if (hasQueueCapacity(draft.tables, namespace, more)) return
   if (namespace !== undefined) {
-    const [{ tables }, subject] = [draft, `queue ${queue}`]
+    const { tables } = draft
+    const subject = `queue ${queue}`
     checkTenantCapacity(tables, namespace, 'queueJobs', tables.queues.use.jobs, { subject, more: more.jobs })
     checkTenantCapacity(tables, namespace, 'queueBytes', tables.queues.use.bytes, { subject, more: more.bytes })
   }

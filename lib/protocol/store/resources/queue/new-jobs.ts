@@ -16,7 +16,9 @@ interface Appended {
 
 /** Returns the first new `seq`. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE for a new queue */
 export function appendJobs(draft: StoreDraft, namespace: string | undefined, name: string, jobs: readonly Appended[]): number {
-  const [{ queues }, key, was] = [draft.tables, keyIn(namespace, name), existingOrNewQueue(draft, name, namespace)]
+  const { queues } = draft.tables
+  const key = keyIn(namespace, name)
+  const was = existingOrNewQueue(draft, name, namespace)
   let seq = was.nextSeq
   // Reuse the index's key string, so that all jobs of the queue share one copy in memory.
   for (const each of jobs) writeJob(draft, entering(draft, newRecord(draft, queues.index(key).key || key, seq++, each)))

@@ -76,7 +76,8 @@ export const queueOps = {
       },
     },
     (draft, { queue: name, jobs, keys, replace, graph, namespace }) => {
-      const [{ queues }, key] = [draft.tables, keyIn(namespace, name)]
+      const { queues } = draft.tables
+      const key = keyIn(namespace, name)
       const positions = withoutDuplicates(draft, key, jobs, new Set(replace))
       const fresh = positions.map((at) => jobs[at] as NewJob)
       const addedIn = fresh.map(([id]) => addedInOf(draft, replace && queues.index(key).get(id)))
@@ -146,7 +147,8 @@ export const queueOps = {
    * `ids` names it. The result is their number.
    */
   'queue.retry': operationInNamespace({ fields: jobSelector }, (draft, { queue, namespace, ...which }) => {
-    const [{ queues, cluster }, key] = [draft.tables, keyIn(namespace, queue)]
+    const { queues, cluster } = draft.tables
+    const key = keyIn(namespace, queue)
     const was = queues.record(key)
     draft.result = 0
     if (was === undefined) return
@@ -211,7 +213,8 @@ function purgeJobs(
   which: JobSelection,
   isWholeNamespace: boolean,
 ): number {
-  const [{ queues }, ids] = [draft.tables, which.ids && new Set(which.ids)]
+  const { queues } = draft.tables
+  const ids = which.ids && new Set(which.ids)
   const jobs = [...selectJobs(draft, key, states, which, isWholeNamespace ? 'all' : 'unneeded')]
   let removed = 0
   // The list grows by the dependencies of each removed job, so that a chain goes in one command.

@@ -137,8 +137,11 @@ function fire(
   dueMs: number,
   full: Set<string | undefined>,
 ): JobScheduleRecord | undefined {
-  const [{ tables, atMs }, { queue, data, priority, group, policy, lastJob }] = [draft, schedule]
-  const [id, namespace, index] = [`${schedule.id}@${dueMs}`, namespaceOfKey(queue), tables.queues.index(queue)]
+  const { tables, atMs } = draft
+  const { queue, data, priority, group, policy, lastJob } = schedule
+  const id = `${schedule.id}@${dueMs}`
+  const namespace = namespaceOfKey(queue)
+  const index = tables.queues.index(queue)
   const last = lastJob === undefined ? undefined : index.get(lastJob)
   const hasFired = index.get(id) !== undefined || ('cron' in schedule.timing && spanAround(schedule.used, dueMs) !== undefined)
   const isPurging = namespace !== undefined && tables.namespace(namespace)?.isPurging

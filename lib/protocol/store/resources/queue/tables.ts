@@ -160,7 +160,8 @@ export class QueueTables {
   /** Returns the previous record. */
   #indexJob(queue: string, id: string, job: JobRecord | undefined): JobRecord | undefined {
     const index = this.#indexes.get(queue) ?? new JobIndex(queue)
-    const [was, { size, sizeBytes, spent, spentBytes }] = [index.get(id), index]
+    const was = index.get(id)
+    const { size, sizeBytes, spent, spentBytes } = index
     index.put(id, was, job, this.#dependencies.isNeeded(queue, id))
     if (index.size === 0) this.#indexes.delete(queue)
     else if (size === 0) this.#indexes.set(queue, index)

@@ -86,7 +86,9 @@ export const workOps = {
       },
     },
     (draft, { queue, lease, turn, ends, take, prefetch = 0, mayBlock, namespace }) => {
-      const [{ queues }, key, held] = [draft.tables, keyIn(namespace, queue), leaseOf(draft, lease, namespace)]
+      const { queues } = draft.tables
+      const key = keyIn(namespace, queue)
+      const held = leaseOf(draft, lease, namespace)
       if (mayBlock && !held.mayBlock) draft.write({ kind: 'lease', key: lease, record: { ...held, mayBlock } })
       const counts: QueueTotalsDelta = {}
       for (const each of ends) {

@@ -109,7 +109,8 @@ export function overtakingOfRemoval(view: StoreView, of: StackIdentity): SkeinEr
 }
 
 function overtakenError(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
-  const [{ stack, place, writer, version, release, kind = 'skein' }, by] = [fence, fence.by || 'another caller']
+  const { stack, place, writer, version, release, kind = 'skein' } = fence
+  const by = fence.by || 'another caller'
   const what = {
     removal: 'was removed',
     socket: "was deployed again, through Docker's socket",
@@ -129,7 +130,8 @@ export function rejectOutdated(view: StoreView, deploy: Deploy, since: number): 
 
 /** The rejection for a deploy whose release is no longer the newest. */
 export function supersededDeployError(view: StoreView, of: StackIdentity): SkeinError {
-  const [{ stack }, newest] = [of, view.releasesOf(of).at(-1)]
+  const { stack } = of
+  const newest = view.releasesOf(of).at(-1)
   const what =
     newest === undefined ? 'was removed' : `was deployed again, as release ${newest.number} by ${newest.by || 'another caller'}`
   const message = `stack ${stack} ${what} meanwhile, so this deploy writes no more; see skein stack history ${stack}`
@@ -161,7 +163,8 @@ function writeFence(
   { stack, namespace, place, by, writer, version, kind, isAnnounced, remembers }: Omit<StackFence, 'release'>,
   room?: HandoverCapacity,
 ): void {
-  const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
+  const { tables } = draft
+  const of = { stack, ...inNamespace(namespace) }
   const release = tables.releasesOf(of).at(-1)?.number ?? 0
   const record = {
     ...of,

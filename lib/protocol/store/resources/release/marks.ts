@@ -49,7 +49,9 @@ export function recordMarks(draft: StoreDraft, ops: readonly { readonly op: stri
   const { tables } = draft
   // Most commands write only keys or jobs.
   if (!draft.previous.some(({ kind }) => markedKinds.has(kind)) || !supports(tables.cluster, 'releaseMarks')) return
-  const [services, completed, stacks] = [new Set<string>(), new Set<string>(), new Map<string, StackIdentity>()]
+  const services = new Set<string>()
+  const completed = new Set<string>()
+  const stacks = new Map<string, StackIdentity>()
   // The loop also visits the rows that it writes.
   for (const row of draft.previous) {
     const { kind, key, record: was } = row
@@ -188,7 +190,8 @@ function addMissingMarks(draft: StoreDraft, of: StackIdentity): void {
       }
     }
     const complete = services.map((entry) => {
-      const [known, spec] = [marks?.find(({ digest }) => digest === entry.digest), tables.releasedSpec(of, entry.digest)]
+      const known = marks?.find(({ digest }) => digest === entry.digest)
+      const spec = tables.releasedSpec(of, entry.digest)
       return known ?? changedMarks({ digest: entry.digest }, spec ? first(entry, spec) : {})
     })
     write(draft, { ...release, marks: complete })

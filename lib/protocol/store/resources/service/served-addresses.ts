@@ -127,7 +127,8 @@ export function displacedBy<Entry extends ResolvedRoute>(
 /** The addresses that the service waits for. */
 export function pendingSwitches(view: Services, service: Service): readonly PendingSwitch[] {
   if (service.served?.waiting === undefined) return []
-  const [own, others] = [ownedAddresses(view, service), addressesOfOtherServices(view, service.id).filter(isServed)]
+  const own = ownedAddresses(view, service)
+  const others = addressesOfOtherServices(view, service.id).filter(isServed)
   // `from` is the address that gets the requests meanwhile: the same one, or a wider route.
   return service.served.waiting.flatMap(({ address, from }) => {
     const wanted = own.find(({ key }) => key === address)

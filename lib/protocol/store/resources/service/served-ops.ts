@@ -76,7 +76,8 @@ interface ServiceWrite {
 
 /** Runs `write`, which stores the spec, and records which of its addresses the service serves from now on. */
 export function writeAndUpdateServed(draft: StoreDraft, change: ServiceWrite, write: () => void): void {
-  const [{ tables }, { id, resolved }] = [draft, change]
+  const { tables } = draft
+  const { id, resolved } = change
   const was = tables.service(id)
   const hasAddresses = (resolved.ports ?? was?.served ?? tables.spec(id, was?.specVersion ?? 0)?.ports) !== undefined
   const served = hasAddresses && supports(tables.cluster, 'servedRoutes') ? servedAfter(tables, change) : undefined

@@ -37,7 +37,8 @@ export function endLeg(draft: StoreDraft, was: Transfer, sizeBytes: number): voi
 export function skipUndoCopy(draft: StoreDraft, was: Transfer, warning: string): void {
   if (was.safeguards === undefined || was.leg !== 'save') return
   dropCopy(draft, was, 'save')
-  const [safeguards, warnings] = [{ ...was.safeguards, saved: [] }, [...(was.warnings ?? []), warning]]
+  const safeguards = { ...was.safeguards, saved: [] }
+  const warnings = [...(was.warnings ?? []), warning]
   enterPhase(draft, { ...was, safeguards, warnings, leg: 'write' }, 'copying')
 }
 

@@ -14,7 +14,8 @@ import { slotsInUse } from './queries.js'
 
 /** Call before the service is removed. Slots that count up from 1 need no record. */
 export function recordLeftSlots(draft: StoreDraft, service: Service): void {
-  const [{ tables }, { id, specVersion }] = [draft, service]
+  const { tables } = draft
+  const { id, specVersion } = service
   const spec = tables.spec(id, specVersion)
   if (spec === undefined || !hasOwnData(tables, spec, id)) return
   for (const binding of leftFor(tables, spec, id)) writeBinding(draft, { ...binding, leftBy: undefined })

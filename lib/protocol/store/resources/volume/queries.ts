@@ -44,7 +44,8 @@ export function hasMarks(view: StoreView): boolean {
 /** The data that the task's spec names, and then the slot's own volumes. Entries with `binds` tie the task to the data's node. */
 export function dataOfTask(view: StoreView, task: SlotRef): readonly SlotData[] {
   const spec = view.spec(task.service, task.specVersion)
-  const [named, own] = [spec === undefined ? [] : dataOf(spec, task.service, task.slot), ownVolumesOfTask(view, task)]
+  const named = spec === undefined ? [] : dataOf(spec, task.service, task.slot)
+  const own = ownVolumesOfTask(view, task)
   if (own.length === 0) return named
   return [
     ...named,

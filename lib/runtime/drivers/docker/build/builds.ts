@@ -104,7 +104,8 @@ class Build {
   }
 
   async #run(deps: BuildDeps, input: StartBuildParams): Promise<void> {
-    const [{ engine, ledger }, { signal }] = [deps, this.#cancelled]
+    const { engine, ledger } = deps
+    const { signal } = this.#cancelled
     try {
       const order = await withHelperCredentials(deps, input, signal)
       // The ledger is the node's garbage collector for images. `withOwnTag` provides a temporary tag that no other build has.
@@ -125,7 +126,8 @@ class Build {
   /** Gives the built image its name, and pushes it. */
   async #publish(deps: BuildDeps, order: StartBuildParams, tag: string): Promise<{ id: string; digest?: string }> {
     const { engine, cluster, ledger } = deps
-    const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
+    const image = scopedImage(order, order.settings.image)
+    const { signal } = this.#cancelled
     await giveName(engine, tag, image, signal)
     const { Id: id = '', RepoTags, RepoDigests } = (await inspectImage(engine, tag, signal)) ?? {}
     // An extra tag records that this image was built or pushed under this name. If it is there already, the image is unchanged.
@@ -145,7 +147,9 @@ class Build {
    * which this node's tasks look for it, so that they need not load it.
    */
   async #save(deps: BuildDeps, order: StartBuildParams, id: string): Promise<SavedBuild> {
-    const [{ engine }, { signal }, last] = [deps, this.#cancelled, order.store?.last]
+    const { engine } = deps
+    const { signal } = this.#cancelled
+    const last = order.store?.last
     const nameOf = ({ digest }: SavedBuild): string => engineNameOf(order, { name: order.settings.image, stored: digest })
     if (last !== undefined && (await inspectImage(engine, nameOf(last), signal))?.Id === id) return last
     this.#saved = await saveImage(engine, id, await deps.scratchDir(), signal)
@@ -163,7 +167,8 @@ class Build {
     id: string,
     push: () => Promise<string>,
   ): Promise<{ digest?: string }> {
-    const [{ image }, { signal }] = [order.settings, this.#cancelled]
+    const { image } = order.settings
+    const { signal } = this.#cancelled
     await lendImage(deps, order, { id, name: image }, signal)
     if (!order.push) return {}
     const digest = await withNameLock(deps.engine, image, signal, () => underPublicName(deps.engine, id, image, push))

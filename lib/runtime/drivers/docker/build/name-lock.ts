@@ -10,7 +10,8 @@ import type { Engine } from '../engine.js'
 const queueTails = new WeakMap<Engine, Map<string, Promise<unknown>>>()
 
 export async function withNameLock<T>(engine: Engine, image: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-  const [name, last] = [canonicalImage(parseImage(image)), queueTails.get(engine) ?? new Map<string, Promise<unknown>>()]
+  const name = canonicalImage(parseImage(image))
+  const last = queueTails.get(engine) ?? new Map<string, Promise<unknown>>()
   const before = last.get(name) ?? Promise.resolve()
   const own = abortable(before, signal, 'build').then(work)
   const end: Promise<unknown> = Promise.allSettled([before, own]).then(() => last.get(name) === end && last.delete(name))

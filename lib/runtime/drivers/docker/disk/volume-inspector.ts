@@ -37,7 +37,9 @@ export class VolumeInspector {
    */
   async at({ names, depth }: SlotCalls['lookAtVolumes'][0], signal: AbortSignal): Promise<readonly VolumeLook[]> {
     const { engine } = this.#deps
-    const [trees, unreadable, peeks] = [[] as DataTree[], [] as string[], new Map<string, DirectorySummary | undefined>()]
+    const trees = [] as DataTree[]
+    const unreadable = [] as string[]
+    const peeks = new Map<string, DirectorySummary | undefined>()
     for (const source of names) {
       const path = (await findVolume(engine, source, signal))?.Mountpoint
       if (path === undefined) continue

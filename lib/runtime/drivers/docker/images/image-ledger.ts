@@ -90,7 +90,8 @@ export class ImageLedger {
   }
 
   async #prune(engine: Engine, wanted: PruneRequest, signal: AbortSignal): Promise<boolean> {
-    const [keep, namespaces] = [new KeepList(wanted.keep), wanted.namespaces && new Set(wanted.namespaces)]
+    const keep = new KeepList(wanted.keep)
+    const namespaces = wanted.namespaces && new Set(wanted.namespaces)
     const { restoredFrom = [] } = wanted
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true

@@ -85,7 +85,8 @@ export async function lookUpTag(
   reference: ImageReference,
   access: RegistryAccess,
 ): Promise<Extract<RegistryAnswer, { type: 'found' }> | Rejection> {
-  const [{ registry }, path] = [reference, manifestPath(reference)]
+  const { registry } = reference
+  const path = manifestPath(reference)
   try {
     // HEAD does not count against Docker Hub's pull limit.
     const head = await request('HEAD', registry, path, access)

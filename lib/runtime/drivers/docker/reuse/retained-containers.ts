@@ -239,7 +239,9 @@ export class RetainedContainers {
    * (`failing`).
    */
   async #take(record: ContainerRecord, task: Assigned, { mounts }: ContainerSetup): Promise<InspectedContainer | undefined> {
-    const [{ ledger }, { engine, copyLog }, { name, service, slot }] = [this, this.#parts, record]
+    const { ledger } = this
+    const { engine, copyLog } = this.#parts
+    const { name, service, slot } = record
     const found = await ensureStopped(engine, name)
     await copyLog(record.task)
     const earlier = (reason: string) =>

@@ -254,7 +254,8 @@ export class HttpExchange implements ResponseReceiver {
    * version may refer to files that the other lacks.
    */
   #retryAssetOnOtherVersion(): boolean {
-    const [request, { service }] = [this.#request, this.#route.to]
+    const request = this.#request
+    const { service } = this.#route.to
     const { method, target, downstream } = request
     const isRead = (method === 'GET' || method === 'HEAD') && downstream.body === undefined && !wantsUpgrade(downstream.head)
     if (!isRead || request.isOnOtherVersion || !isAsset(this.#route, target)) return false
@@ -311,7 +312,9 @@ export class HttpExchange implements ResponseReceiver {
     }
     try {
       const { client, preferredTask, prefersLocal, balance = this.#route.to.balance } = request
-      const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, request.isDialled]
+      const source = client.address
+      const prefer = this.#refusedBy.at(-1) ?? preferredTask
+      const isRepeat = request.isDialled
       request.isDialled = true
       this.#connected = await dialer.dial(
         { service, port, chosenPort, balance, source, prefer, prefersLocal, reuse, isRepeat, carries: 'http' },

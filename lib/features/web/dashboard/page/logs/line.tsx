@@ -25,7 +25,9 @@ export function Line(props: { row: LogRow; context: LineContext; isTrace: boolea
   const { row, context, isTrace, isTarget } = props
   return useMemo(() => {
     const { atMs, task, node, stream, text } = row
-    const [name, at, json] = [context.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
+    const name = context.nameOf(task)
+    const at = new Date(atMs).toISOString()
+    const json = jsonLine(text)
     const tone = json?.level && toneOfLevel(levelText(json.level))
     return (
       <div class={`line from-${stream} ${tone ?? ''} ${isTrace ? 'trace' : ''}`} aria-current={isTarget || undefined}>

@@ -40,7 +40,8 @@ export function Lines({ reader, context, redraw, onMove, children }: LinesProps)
 
   /** Records the row at the top of the box. */
   const anchorTopRow = (): void => {
-    const [{ scrollTop: top }, all] = [box.current!, elements()]
+    const { scrollTop: top } = box.current!
+    const all = elements()
     const index = all.findIndex(({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > top)
     reader.reading = drawn[index]
     reader.offset = (all[index]?.offsetTop ?? 0) - top

@@ -146,7 +146,9 @@ export class LogReader {
 
   /** Every line of the search, after the notices of what is missing. */
   async download(textOf: (row: LogRow) => string, progress: (lines: number) => void): Promise<Blob> {
-    const [stop, parts, notices] = [new AbortController(), [] as Blob[], new Set<string>()]
+    const stop = new AbortController()
+    const parts = [] as Blob[]
+    const notices = new Set<string>()
     this.#requests.set('download', stop)
     let [until, lines] = [msOf(this.#search.until), 0]
     do {
