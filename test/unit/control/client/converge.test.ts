@@ -127,7 +127,7 @@ t.test('a crash-looping service reports its last failure and where to find the l
   ]
   const caller = {
     call: async (method: string) =>
-      method === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 2, specVersion: 2 } : { items },
+      method === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 2, specVersion: 2 } : { items },
     async *stream() {},
   } as unknown as ControlCaller
   const clock = new ManualClock()
