@@ -6,7 +6,7 @@
 import { actionLabels } from './action-labels.js'
 import type { Challenge, ChallengeGoal } from './challenges.js'
 import type { LabCluster } from './cluster.js'
-import { builtInCourse, type Course, resolveLink } from './course.js'
+import { builtInCourse, type Course, isShortLink, resolveLink } from './course.js'
 import { findLinks } from './find-links.js'
 import { formatLabSeconds, formatScript, type LabLink, parseLink, settingFields, stepMs } from './link.js'
 import { brokenText } from './safety.js'
@@ -28,17 +28,22 @@ export interface ChallengeResult {
 const linksMax = 100
 
 /**
- * Checks the links in a text, which may quote other links beside the student's own. The text is solved if any link is. Otherwise
- * the result is about the link that looks most like an attempt. Never throws for a bad link.
+ * Checks the links in a text, which may quote other links beside the student's own. A challenge is solved if any link solves it.
+ * Otherwise the result is about the link that looks most like an attempt. Never throws for a bad link.
  * @param challengeId The challenge that was assigned. By default it is the one that each link names.
  */
 export function checkLink(text: string, course: Course = builtInCourse, challengeId?: string): ChallengeResult {
-  const fragments = findLinks(text)
+  const challengeIds = course.challenges.map(({ id }) => id)
+  const fragments = findLinks(text, challengeIds)
   if (fragments.length === 0)
     return { outcome: 'invalid', reason: 'No link found. Solve a challenge in the lab, press Copy link, and hand in that link.' }
   if (fragments.length > linksMax)
     return { outcome: 'invalid', reason: `The text has ${fragments.length} links, and at most ${linksMax} are checked.` }
   const checked = fragments.map((fragment) => checkFragment(fragment, course, challengeId))
+  // A quoted solution of another challenge must not hide the student's own failure.
+  const solved = new Set(checked.flatMap(([kind, { challenge }]) => (kind === 'solution' ? [challenge?.id] : [])))
+  const failed = checked.findLast(([kind, { challenge }]) => kind === 'attempt' && challenge && !solved.has(challenge.id))
+  if (failed !== undefined) return failed[1]
   const best = likeness.find((kind) => checked.some(([each]) => each === kind))
   return checked.findLast(([kind]) => kind === best)![1]
 }
@@ -53,6 +58,11 @@ function checkFragment(fragment: string, course: Course, challengeId?: string): 
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
     return ['damaged', { outcome: 'invalid', reason: `This link cannot be played. ${error.message}.` }]
+  }
+  // The runs of some lessons meet a challenge's goal, and homework may cite them.
+  if (link.lesson !== '' && (link.challenge === '' || isShortLink(fragment))) {
+    const reason = `The link shows lesson ${link.lesson}. Choose the challenge in the lab, solve it, and copy the link.`
+    return ['unrelated', { outcome: 'invalid', reason }]
   }
   const result = checkRun(link, course, challengeId ?? link.challenge)
   if (result.outcome === 'solved') return ['solution', result]

@@ -5,6 +5,7 @@
 import t from 'tap'
 import { challenges } from '../../../../lib/lab/raft-lab/challenges.js'
 import { checkLink } from '../../../../lib/lab/raft-lab/check-link.js'
+import { lessons } from '../../../../lib/lab/raft-lab/lessons.js'
 import { parseLink } from '../../../../lib/lab/raft-lab/link.js'
 import { Timeline } from '../../../../lib/lab/raft-lab/timeline.js'
 
@@ -79,13 +80,47 @@ t.test('a solution passes whatever surrounds its link', async (t) => {
     `<a href="${link.replaceAll('&', '&amp;')}">run</a>`,
     link.replaceAll('&', '\\&'),
     link.replaceAll(',', '%2C'),
+    link + link,
+    link.replace('#', '%23'),
+    `https://redirect.example/?url=${encodeURIComponent(link)}&data=05`,
+    ...['&#38;', '&#x26;', '\\u0026', '\u200b&', '&amp;<wbr>'].map((escaped) => link.replaceAll('&', escaped)),
     link.slice(link.indexOf('#') + 1),
-    ...[';', '!', '**', '_', '?', ':', '.', '...', ', so', '|', '”', '。', '—see', '\r\n'].flatMap((end) => [
+    ...[';', '!', '**', '_', '?', ':', '.', '...', ', so', '|', '”', '。', '—see', '%20', '\r\n'].flatMap((end) => [
       link + end,
       endsInScript + end,
     ]),
   ])
     for (const assigned of [undefined, 'two-leaders']) t.equal(checkLink(text, undefined, assigned).outcome, 'solved', text)
+})
+
+t.test('a link to a lesson solves no challenge', async (t) => {
+  const { link } = lessons.find(({ id }) => id === '10')!.contrast!
+  const short = '#lesson=10&off=current-term'
+  for (const cited of [link, short, `${short}&challenge=figure-8`]) {
+    t.match(checkLink(`I gave up. See ${cited}`, undefined, 'figure-8'), { outcome: 'invalid', reason: 'shows lesson 10' }, cited)
+    t.equal(checkLink(`${linkOf('figure-8', '900:heal')} is like ${cited}`, undefined, 'figure-8').outcome, 'unsolved', cited)
+  }
+})
+
+t.test('a solution of another challenge does not hide a failed attempt', async (t) => {
+  const result = checkLink(`${linkOf('split-brain', '400:timeout:2')} is like ${linkOf('two-leaders')}`)
+  t.match(result, { outcome: 'unsolved', challenge: { id: 'split-brain' } })
+})
+
+t.test('a link is read whole wherever its lines are wrapped', async (t) => {
+  const wrap = (text: string, width: number, lineBreak: string) => text.match(new RegExp(`.{1,${width}}`, 'g'))!.join(lineBreak)
+  const link = linkOf('two-leaders')
+  for (const lineBreak of ['\n', ' \r\n> ']) {
+    const texts = Array.from(link, (_, at) => `Mine:\n${wrap(link, at + 1, lineBreak)}\nbecause S2 wins`)
+    t.same(
+      texts.filter((text) => checkLink(text).outcome !== 'solved'),
+      [],
+    )
+  }
+  const tooLong = linkOf('two-leaders', `${solutions['two-leaders']}\n,900:heal`)
+  t.match(checkLink(tooLong, undefined, 'two-leaders'), { outcome: 'unsolved', reason: 'has 3 actions' })
+  t.match(checkLink(`${link}-2`), { outcome: 'invalid', reason: 'no challenge "two-leaders-2"' })
+  t.equal(checkLink(wrap(link.replaceAll('=', '=3D'), 75, '=\r\n')).outcome, 'solved', 'quoted-printable')
 })
 
 t.test("among several links that fail, the reason is about the student's own", async (t) => {
@@ -113,6 +148,7 @@ t.test('a text without a valid challenge link is refused with the reason', async
     ['#challenge=constructor', 'no challenge "constructor"'],
     ['#challenge=two-leaders&script=0:eval:1', 'expected TIME:VERB'],
     [`#challenge=two-leaders&script=${'0:heal,'.repeat(501)}`, 'at most 500 actions'],
+    [`#seed=1${'&a='.repeat(3_000_000)}`, 'names no challenge'],
     [`#seed=${'1'.repeat(10_000_000)}`, 'at most 65536 characters'],
   ] as const)
     t.match(checkLink(link), { outcome: 'invalid', reason }, reason)
