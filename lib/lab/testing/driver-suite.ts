@@ -49,7 +49,7 @@ export interface DriverSuite {
   readonly spec?: ((command: readonly string[]) => Partial<Assigned['spec']>) | undefined
   /**
    * The driver's size limit for one task's log. The flood test writes several times as much. Omit it if the units have no `logs`.
-   * The tests that read a task's output are then left out.
+   * The tests that read a task's output are then left out. So are those of a graceful stop, which wait for the line `ready`.
    */
   readonly logBytesMax?: number | undefined
   /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
@@ -91,6 +91,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     'mergesStreams',
     'mount',
   ])
+  const withoutRemove = new WeakSet<Unit>()
   const check = (
     name: string,
     body: (t: SuiteTest, make: PrepareUnit, driver: MinimalDriver) => Promise<void>,
@@ -105,6 +106,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
             const prepared = await driver.prepare(makeAssignment(suite, command, more), neverAborted)
             const unit = withUnitDefaults(prepared)
             units.push(unit)
+            if (!prepared.remove) withoutRemove.add(unit)
             if (prepared.logs && suite.logBytesMax === undefined) t.ok(false, 'the unit has logs: give the suite `logBytesMax`')
             return unit
           },
@@ -191,6 +193,14 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     t.ok(end.why, 'after a forced stop, wait() resolves with { code, why }, where `why` is any text')
   })
 
+  if (suite.logBytesMax === undefined)
+    await check('ends a unit that ignores the stop signal', async (t, make) => {
+      // Without `ready`, the stop may come before the task ignores it, so any exit code is right.
+      const unit = await running(make, commands.ignoreStop)
+      await unit.stop(shortMs)
+      t.ok(Number.isInteger((await unit.wait()).code), 'wait resolves with an exit code')
+    })
+
   await check('may be stopped and removed any number of times, in any order', async (t, make) => {
     const unit = await running(make, commands.sleep)
     await Promise.all([unit.stop(longMs), unit.stop(longMs), unit.stop(0)])
@@ -244,7 +254,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     await unit.wait()
     for (const options of [{}, { follow: true }]) t.equal(textsOf(await linesOf(unit, options), 'stdout'), 'first\nlast')
     await unit.remove()
-    t.equal((await linesOf(unit)).length, 0)
+    if (!withoutRemove.has(unit)) t.equal((await linesOf(unit)).length, 0)
   })
 
   await checkOutput('follows a log until the unit ends', async (t, make) => {
@@ -356,7 +366,7 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUni
   const keepsLimits = limits === 'enforced' || (can('limits') && !(await succeeds(limited)))
   t.equal(keepsLimits, can('limits'), 'limits: declared if describe() reports that they are enforced')
 
-  if (!can('mounts') || suite.logBytesMax === undefined) return
+  if (!can('mounts')) return
   if (mount === undefined || commands.writeFile === undefined || commands.printFile === undefined)
     return void t.ok(false, 'mounts: give the suite `mount`, `commands.writeFile` and `commands.printFile`')
   const path = `${mount.target}/note`
@@ -364,11 +374,11 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUni
   for (const command of [commands.writeFile(path, 'kept'), commands.printFile(path)]) {
     const user = await make(command, { mounts: [mount] })
     await user.start(neverAborted)
-    await user.wait()
+    t.equal((await user.wait()).code, 0, 'mounts: a task writes a file, and a later task finds it')
     printed = textsOf(await linesOf(user), 'stdout')
     await user.remove()
   }
-  t.equal(printed, 'kept', 'mounts: a task reads what an earlier task wrote')
+  if (suite.logBytesMax !== undefined) t.equal(printed, 'kept', 'mounts: a task reads what an earlier task wrote')
 }
 
 type SpecOverrides = Partial<Assigned['spec']> & { readonly id?: string }

@@ -1,7 +1,7 @@
 /** Tests a driver that has only the required members. A "unit" is its handle for one task. */
 import { once } from 'node:events'
 import t from 'tap'
-import { testDriver } from '../../../lib/entries/testing.js'
+import { type DriverCommands, type DriverSuite, testDriver } from '../../../lib/entries/testing.js'
 import { inlineDriver, type MinimalDriver, type MinimalUnit, type UnitEnd } from '../../../lib/index.js'
 import { withUnitDefaults } from '../../../lib/runtime/drivers/minimal-driver.js'
 import { createPeer, freshDir, pass, startPeer } from '../support.js'
@@ -66,29 +66,70 @@ t.test('a refusal names the part that a driver lacks', async (t) => {
     await t.rejects(createPeer({ drivers: [driver as MinimalDriver] }), { code: 'ERR_SKEIN_INVALID_OPTION', message })
 })
 
+const inline = inlineDriver({
+  functions: {
+    sleep: async ({ signal }) => void (await once(signal, 'abort')),
+    exit: async ({ args }) => Number(args[0]),
+  },
+})
+const sleep = ['sleep']
+const commands: DriverCommands = {
+  sleep,
+  ignoreStop: sleep,
+  exit: (code) => ['exit', String(code)],
+  print: () => sleep,
+  flood: () => sleep,
+  printEnv: () => sleep,
+  missing: ['missing'],
+}
+
+const prepare: MinimalDriver['prepare'] = async (task, signal) => {
+  const unit = await inline.prepare(task, signal)
+  return { start: (signal) => unit.start(signal), wait: () => unit.wait(), stop: (graceMs) => unit.stop(graceMs) }
+}
+
+/** Runs the one test of the suite that has `title` in its name. Rejects if it fails. */
+async function runOne(title: string, driver: Omit<MinimalDriver, 'name'>, suite: Partial<DriverSuite> = {}): Promise<void> {
+  const bodies: (() => Promise<void>)[] = []
+  const test = (name: string, body: () => Promise<void>) => name.includes(title) && bodies.push(body)
+  await testDriver({ test }, { name: 'bare', make: () => ({ name: 'bare', ...driver }), commands, ...suite })
+  await bodies[0]!()
+}
+
 t.test('the conformance suite accepts a driver without describe, logs and remove', async (t) => {
-  const inline = inlineDriver({
-    functions: {
-      sleep: async ({ signal }) => void (await once(signal, 'abort')),
-      exit: async ({ args }) => Number(args[0]),
+  await testDriver(t, { name: 'bare', make: () => ({ name: 'bare', abilities: [], prepare }), commands })
+})
+
+t.test('the conformance suite checks the mounts of a driver without logs', async (t) => {
+  const check = (readCode: number) =>
+    runOne(
+      'does what it declares',
+      { abilities: ['mounts'], prepare: (task, signal) => prepare({ ...task, spec: { ...task.spec, mounts: [] } }, signal) },
+      {
+        mount: { type: 'volume', source: 'data', target: '/data' },
+        commands: { ...commands, writeFile: () => commands.exit(0), printFile: () => commands.exit(readCode) },
+      },
+    )
+  await t.resolves(check(0))
+  await t.rejects(check(1), /a later task finds it/)
+})
+
+t.test('the conformance suite stops a stubborn task of a driver without logs', async (t) => {
+  const cannotForce: MinimalDriver['prepare'] = async () =>
+    Object.assign(new BareUnit(), { stop: () => Promise.reject(new Error('it still runs')) })
+  await t.rejects(runOne('ignores the stop signal', { prepare: cannotForce }), /it still runs/)
+})
+
+t.test('the conformance suite lets a unit without remove keep its lines', async (t) => {
+  const unit: MinimalUnit = {
+    start: async () => {},
+    wait: async () => ({ code: 0 }),
+    stop: async () => {},
+    async *logs() {
+      for (const text of ['first', 'last']) yield { stream: 'stdout', at: new Date(), text }
     },
-  })
-  const prepare: MinimalDriver['prepare'] = async (task, signal) => {
-    const unit = await inline.prepare(task, signal)
-    return { start: (signal) => unit.start(signal), wait: () => unit.wait(), stop: (graceMs) => unit.stop(graceMs) }
   }
-  const sleep = ['sleep']
-  await testDriver(t, {
-    name: 'bare',
-    make: () => ({ name: 'bare', abilities: [], prepare }),
-    commands: {
-      sleep,
-      ignoreStop: sleep,
-      exit: (code) => ['exit', String(code)],
-      print: () => sleep,
-      flood: () => sleep,
-      printEnv: () => sleep,
-      missing: ['missing'],
-    },
-  })
+  const check = (unit: MinimalUnit) => runOne('until it is removed', { prepare: async () => unit }, { logBytesMax: 1024 })
+  await t.resolves(check(unit))
+  await t.rejects(check({ ...unit, remove: async () => {} }))
 })
