@@ -108,13 +108,15 @@ function classifySlot(
     ) + 1,
   )
   const [first, last] = [crashes[0], crashes.at(-1)]
-  const isLoop =
+  const isRepeated =
     last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1 && ranAtMostMs(last) < loopMs
-  const relapseMs = isLoop ? 2 * ranAtMostMs(last) : 0
+  const relapseMs = isRepeated ? 2 * ranAtMostMs(last) : 0
+  // A server that recycles itself, for example after a number of requests, is a problem only while it is down.
+  const isLoop = isRepeated && !(last.observed === 'complete' && ranAtMostMs(last) >= settledMs)
   if (isLive && task.observed === 'running') {
     if (hasProblem(task.node ?? '')) return undefined
     const beyondMs = nowMs - task.observedAtMs - relapseMs
-    const isLooping = isLoop && beyondMs <= settledMs
+    const isLooping = isLoop && beyondMs <= settledMs && nowMs - last.observedAtMs < loopMs
     // Between a program's exit and the end of its task, a loop is still a loop.
     if (isFailing(task) && !(isLooping && hasReason(task, 'program-exited'))) return { kind: 'unhealthy', task }
     if (!isLooping) return undefined

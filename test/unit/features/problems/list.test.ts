@@ -86,6 +86,22 @@ t.test('a loop keeps its title and severity while its tasks run, exit and wait',
   }
 })
 
+t.test('a server that exits with 0 every few minutes is not listed while it runs', async (t) => {
+  const sim = web(3, 'v1', { ports: [{ name: 'http' }] })
+  for (let round = 0; round < 3; round++) {
+    t.same(titlesOf(sim.run(300_000)), [])
+    sim.observe(sim.running(sim.id)[0]!, 'complete')
+    t.same(titlesOf(sim.run(100)), ['warning: web runs 2 of 3 tasks'])
+  }
+})
+
+t.test('a task that has run for ten minutes is not in a crash loop', async (t) => {
+  const sim = web(1)
+  for (let round = 0; round < 2; round++) sim.observe(sim.run(540_000).running(sim.id)[0]!, 'failed')
+  t.same(titlesOf(sim.run(590_000)), ['critical: web keeps crashing'])
+  t.same(titlesOf(sim.run(20_000)), [])
+})
+
 t.test('a program that has just exited is not said to fail a health check', async (t) => {
   for (const [sim, title, detail] of [
     [web(1, 'exits').run(40_000), 'web keeps exiting', /^web\.1 stopped on/],
