@@ -74,11 +74,18 @@ export function slotProblemsOf(
   for (const { slot, observedAtMs } of failures)
     if (context.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
   for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
+  const classify = (slot: number) => classifySlot(context, service, slot, hasProblem)
+  const found = new Map(Array.from(slots, (slot) => [slot, classify(slot)]))
   // A task that exits with 0 is not among the failures, and its slot is steady whenever the next one runs.
   const restarted = [...histories].filter(([ended]) => ended > 1).sort(([a], [b]) => b - a)
   const sample = restarted.values().flatMap(([, each]) => each.unordered)
-  for (const slot of sample.take(slotsRead.least)) slots.add(slot)
-  const all = [...slots].sort((a, b) => a - b).map((slot) => classifySlot(context, service, slot, hasProblem))
+  let healthy = 0
+  for (const slot of sample.take(slotsMax)) {
+    if (!found.has(slot)) found.set(slot, classify(slot))
+    // Only healthy slots end the sample early, because the severity depends on whether all slots loop.
+    if (found.get(slot) === undefined && ++healthy >= slotsRead.least) break
+  }
+  const all = [...found].sort(([a], [b]) => a - b).map(([, each]) => each)
   return {
     slotProblems: all.filter((each) => typeof each === 'object'),
     finished: all.filter((each) => each === 'finished').length,
@@ -111,7 +118,7 @@ function classifySlot(
   const isRepeated =
     last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1 && ranAtMostMs(last) < loopMs
   const relapseMs = isRepeated ? 2 * ranAtMostMs(last) : 0
-  // A server that recycles itself, for example after a number of requests, is a problem only while it is down.
+  // A server that recycles itself, for example after a number of requests, serves between its exits.
   const isLoop = isRepeated && !(last.observed === 'complete' && ranAtMostMs(last) >= settledMs)
   if (isLive && task.observed === 'running') {
     if (hasProblem(task.node ?? '')) return undefined

@@ -75,6 +75,7 @@ t.test('a loop keeps its title and severity while its tasks run, exit and wait',
   for (const [version, replicas, title] of [
     ['exits', 1, 'critical: web keeps exiting'],
     ['exits', 3, 'critical: web keeps exiting'],
+    ['exits', 40, 'critical: web keeps exiting'],
     ['exits 2', 3, 'warning: web keeps exiting'],
     ['crashes', 3, 'critical: web keeps crashing'],
     ['crashes 2', 3, 'warning: web keeps crashing'],
@@ -86,7 +87,7 @@ t.test('a loop keeps its title and severity while its tasks run, exit and wait',
   }
 })
 
-t.test('a server that exits with 0 every few minutes is not listed while it runs', async (t) => {
+t.test('a server that exits with 0 every few minutes is not in a crash loop', async (t) => {
   const sim = web(3, 'v1', { ports: [{ name: 'http' }] })
   for (let round = 0; round < 3; round++) {
     t.same(titlesOf(sim.run(300_000)), [])
