@@ -156,5 +156,16 @@ t.test('the place', { skip: noBrowser, timeout: 600_000 }, async (t) => {
     await text('wiki_web').waitFor({ state: 'detached' })
     t.equal(await page.evaluate('scrollY'), 100)
   })
+
+  await t.test('the logs of a period do not return to a line that has left it', async (t) => {
+    await go('logs/counter?last=1h')
+    await text('row-3000.').waitFor()
+    await page.getByRole('log').evaluate((log) => log.scrollBy(0, -3_000))
+    await page.waitForFunction(() => Reflect.get(globalThis, 'history').state.place.log?.bookmark)
+    await page.clock.setFixedTime(Date.now() + 7_200_000)
+    await page.reload()
+    await page.waitForFunction(() => !Reflect.get(globalThis, 'history').state.place.log.bookmark)
+    t.equal(await page.locator('.line').count(), 0)
+  })
   t.strictSame(problems, [])
 })

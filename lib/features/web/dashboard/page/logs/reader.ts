@@ -88,7 +88,9 @@ export class LogReader {
     const period = logPeriods.get(last)
     const filter = { grep, stream, since: period ? Date.now() - period.ms : msOf(search.since), until: msOf(search.until) }
     const atMs = msOf(search.at)
-    this.#start = bookmark ?? (atMs === undefined ? undefined : { atMs, line: search.line, offset: undefined })
+    const linked = atMs === undefined ? undefined : { atMs, line: search.line, offset: undefined }
+    // A period such as the last hour moves on, and may have left the bookmark behind.
+    this.#start = bookmark && bookmark.atMs >= (filter.since ?? 0) ? bookmark : linked
     this.logWindow = { rows: [], laterMs: this.#start?.atMs }
     this.#pathOf = (query) => `logs/${refs.join()}${queryOf({ ...filter, ...query })}`
     this.#search = search
