@@ -37,7 +37,7 @@ const sentences: Readonly<Record<string, string>> = {
   'task ready': 'Task @ became ready %',
   'task unready': 'Task @ stopped being ready %',
   'task files-kept': 'The files that @ changed were kept',
-  'task unbound': 'Task @ has a warning about its data',
+  'task unbound': 'Task @ got a data warning',
   'volume begun': 'A transfer of volume @ began',
   'volume failed': 'A transfer of volume @ failed',
   'volume cancelled': 'A transfer of volume @ was cancelled',

@@ -96,6 +96,7 @@ t.test('a group’s sentence is true of all its events', async (t) => {
     [['task web.1 moved|from a to b', 'task web.2 moved|from a to b'], 'Tasks of web moved from a to b'],
     [['task web.* failed|7 more', 'task web.* failed|7 more'], '7 more tasks of web failed'],
     [['task web.1 files-kept', 'task web.2 files-kept'], 'Most recently: The files that web.2 changed were kept'],
+    [['task web.1 unbound', 'task web.2 unbound'], 'Tasks of web got a data warning'],
     [runs, 'Most recently: Job a started its run for 1970-01-01T00:01:00.000Z'],
   ] as const)
     t.strictSame(
