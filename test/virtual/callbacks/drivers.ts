@@ -96,7 +96,10 @@ function unitRow(method: string, outcomes: Outcomes, use?: Use): Row {
 
 function driverRow(method: string, outcomes: Outcomes): Row {
   return {
-    covers: [`${['describe', 'prepare', 'recover'].includes(method) ? 'Minimal' : 'Runtime'}Driver.${method}`],
+    covers: [
+      `RuntimeDriver.${method}`,
+      ...(['describe', 'prepare', 'recover'].includes(method) ? [`MinimalDriver.${method}`] : []),
+    ],
     named: new RegExp(`driver toy: .*${method}|could not ${method}`),
     outcomes,
     run: (cell) =>
