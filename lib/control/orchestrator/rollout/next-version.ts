@@ -2,7 +2,7 @@
 // new version has run successfully (is proven), a slot that needs a task may get the last good version instead. An update is held
 // while it is paused, or waits for a dependency or a start-first canary.
 
-import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
+import { hasEnded, isUnderWay, lastGood, restoresGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
@@ -22,7 +22,7 @@ export function versionFor(context: RolloutContext, { number, tasks }: Slot): nu
   const { specVersion, rollout, kept } = context.service
   // The service is being started after a stop, and still waits for a dependency or its pre-deploy task.
   if (context.service.starting !== undefined && context.gate.state !== 'open') return undefined
-  if (rollout?.rollback !== undefined) return specVersion
+  if (mayRestore(context)) return specVersion
   if (context.gate.state === 'open' && hasNewData(context, number, tasks)) return specVersion
   const firstCanary = isHeld(context) ? undefined : context.canary?.fromVersion
   if (!isHeld(context) && firstCanary === undefined)
@@ -32,6 +32,12 @@ export function versionFor(context: RolloutContext, { number, tasks }: Slot): nu
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (context.gate.state === 'open' ? specVersion : undefined)
   return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
+}
+
+/** A rollback gives every new task the restored version, unless that has never worked and still waits at its start gate. */
+function mayRestore({ service, gate }: RolloutContext): boolean {
+  const { rollback } = service.rollout ?? {}
+  return rollback !== undefined && (gate.state === 'open' || rollback.failure !== undefined || restoresGood(service))
 }
 
 /**
@@ -150,6 +156,6 @@ function versionDuringTrial(context: RolloutContext, slot: number, tasks: readon
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */
 export function versionForMove(context: RolloutContext, task: Task): number {
   const { specVersion, rollout } = context.service
-  const isUnproven = rollout?.rollback === undefined && (isUnderWay(rollout) || isHeld(context))
+  const isUnproven = !mayRestore(context) && (isUnderWay(rollout) || isHeld(context))
   return isUnproven && !context.freshness.isCurrent(task) ? task.specVersion : specVersion
 }

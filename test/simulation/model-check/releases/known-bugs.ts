@@ -44,6 +44,8 @@ export const knownBugs: Readonly<Record<string, string>> = {
   'a rollback onto deleted data runs a seed that its release has not pruned':
     'pre-deploy,seed job,deploy,deploy without seed,deploy,rollback 2 back,deploy detached,deploy,delete data,rollback 1 back',
   'a scale does not resume a paused restart': 'pre-deploy,deploy bad migration,restart,scale to zero,scale up',
+  'a scale does not start a restored version whose pre-deploy command has failed':
+    'pre-deploy,deploy,deploy bad migration detached,service rollback to failed,scale to zero,scale up',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }
