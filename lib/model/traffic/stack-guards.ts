@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
 import type { ServiceSpec } from '../spec/service.js'
 import { type Route, routeKey } from './http-route.js'
-import { guardChanges, keepingGuards, routeFinder } from './route-guards.js'
+import { guardChanges, guardsOf, keepingGuards, routeFinder } from './route-guards.js'
 
 export function routesOf(specs: readonly ServiceSpec[]): readonly Route[] {
   return specs.flatMap(({ routes = [] }) => routes)
@@ -26,6 +26,21 @@ export function keepingStackGuards(present: readonly ServiceSpec[], restored: re
     const isOwn = (key: string): boolean => spec.routes?.some((each) => each === find(key) || routeKey(each) === key) === true
     return { ...spec, routes: guarded.filter((route) => isOwn(routeKey(route))) }
   })
+}
+
+/**
+ * For a deploy that writes a service again, as when a path moves: the `intended` specs of the stack, with the guards that an
+ * operator has given that service since the deploy found it.
+ */
+export function keepingNewGuards(found: ServiceSpec, now: ServiceSpec, intended: readonly ServiceSpec[]): readonly ServiceSpec[] {
+  const finders = [found.routes ?? [], routesOf(intended)].map(routeFinder)
+  const routes = (now.routes ?? []).map((route): Route => {
+    const known = guardsOf(route).filter((guard) =>
+      finders.some((find) => isDeepStrictEqual(find(routeKey(route))?.[guard], route[guard])),
+    )
+    return Object.fromEntries(Object.entries(route).filter(([name]) => !known.some((guard) => guard === name)))
+  })
+  return routes.some((route) => guardsOf(route).length > 0) ? keepingStackGuards([{ ...now, routes }], intended) : intended
 }
 
 /**

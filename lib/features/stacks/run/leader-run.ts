@@ -47,7 +47,7 @@ import { overtakingOf, supersededDeployError } from '../../../protocol/store/res
 import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
 import { awaitMigrations } from './await-migrations.js'
 import { OpenRelease } from './open-release.js'
-import { carryOutStep, failureOf, type StepContext } from './steps.js'
+import { carryOutStep, failureOf, passOnNewGuards, type StepContext } from './steps.js'
 import { revivedError, storedError } from './stored-error.js'
 
 /** These errors do not mean that the release has failed. This leader or the next retries the step. */
@@ -137,7 +137,7 @@ class LeaderRun {
     const flow = this.#flowOf(run, step, { signal: stop.signal, deadlineMs: leftMs })
     // The handle through which the step claims the stack, and fences its writes with the deploy's sequence number, `place`.
     const release = OpenRelease.resume(flow, record, run.place, store.time.peek())
-    const context: StepContext = { flow, run, release, planner: this.#planner, outcomes: new ServiceOutcomes(flow) }
+    const context = { flow, run, release, planner: this.#planner, outcomes: new ServiceOutcomes(flow) }
     // Only a wait is interrupted. The outcome of an interrupted write would be unknown.
     const unsubscribe = isWait ? store.onWrite(['release', 'stackFence', 'accessKey'], check) : undefined
     this.#round.signal.addEventListener('abort', check)
@@ -146,7 +146,7 @@ class LeaderRun {
       stop.signal.throwIfAborted()
       if (step.type === 'end') await this.#end(release, run)
       else if (step.type === 'scale') await this.#scale(step)
-      else if (step.type === 'serve') await this.#switchRoutes(record, run, step.name)
+      else if (step.type === 'serve') await this.#switchRoutes(record, context, step.name)
       else if (isMigrationStep(step)) await awaitMigrations(context, store, step)
       else if (step.type === 'remove' && step.phase === 'pruning' && this.#isMigrating(step.name))
         flow.warn('rollout', `${step.name} is not removed, because its migration still runs; prune it with a later deploy`)
@@ -241,7 +241,9 @@ class LeaderRun {
    * Gives the service the routes and ports that it declares and waits for. `deploy.write` makes the command fail if the release
    * has been overtaken.
    */
-  async #switchRoutes({ by }: Release, { place }: ReleaseRun, name: string): Promise<void> {
+  async #switchRoutes({ by }: Release, context: StepContext & { readonly run: ReleaseRun }, name: string): Promise<void> {
+    await passOnNewGuards(context, name)
+    const { place } = context.run
     const { id: _id, ...of } = this.#ref
     const { id } = this.#deps.store.view().serviceByName(name, of.namespace) ?? {}
     if (id !== undefined)

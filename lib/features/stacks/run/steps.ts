@@ -29,6 +29,7 @@ import {
 } from '../../../model/stacks/release-run.js'
 import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
+import { keepingNewGuards } from '../../../model/traffic/stack-guards.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { heldWrite } from './held-write.js'
@@ -150,8 +151,9 @@ async function changeService(context: StepContext, step: ServiceStep): Promise<R
     if (current) await fenced(context, step, (call) => services.remove(current.id, call))
     return current
   }
-  const spec = specOfStep(planner, step, current)
-  if (spec === undefined) return undefined
+  const planned = specOfStep(planner, step, current)
+  if (planned === undefined) return undefined
+  const spec = type === 'write' && found && current ? withNewGuards(context, planned, found, current.spec) : planned
   try {
     const written = await fenced(context, step, (call) =>
       current ? replace(flow, current, spec, call) : services.create(spec, call),
@@ -183,14 +185,34 @@ async function writeHeld(context: StepContext, step: ServiceStep, found: FoundSe
     const { spec, warning } = heldWrite(held, found, now && !isUntouched ? { ...now, spec: found.spec } : now)
     if (warning !== undefined) flow.warn('rollout', warning)
     if (spec === undefined || now === undefined) return undefined
+    const guarded = isUntouched ? spec : withNewGuards(context, spec, found, now.spec)
     try {
-      const written = await fenced(context, step, (call) => flow.cluster.services.replace(now.id, spec, now.version, call))
+      const written = await fenced(context, step, (call) => flow.cluster.services.replace(now.id, guarded, now.version, call))
       outcomes.add(written)
       return written
     } catch (error) {
       if (!isOutdated(error) || (await findService(flow, found.id))?.version === now.version) throw error
     }
   }
+}
+
+/** A second write of a service replaces its spec, but must keep the access rules that an operator has added meanwhile. */
+function withNewGuards({ planner }: StepContext, spec: ServiceSpec, found: FoundService, now: ServiceSpec): ServiceSpec {
+  const others = [...planner.specs.values()].filter(({ name }) => name !== spec.name)
+  return keepingNewGuards(found.spec, now, [spec, ...others])[0] ?? spec
+}
+
+/** Before a service takes over routes, gives it the access rules that an operator has added to them since the deploy began. */
+export async function passOnNewGuards(context: StepContext, name: string): Promise<void> {
+  const { flow, planner } = context
+  const taker = await findService(flow, name)
+  if (taker === undefined) return
+  let { spec } = taker
+  for (const found of planner.found.values()) {
+    const holder = found.id !== taker.id && found.spec.routes && (await findService(flow, found.id))
+    if (holder) spec = withNewGuards(context, spec, found, holder.spec)
+  }
+  if (!isDeepStrictEqual(spec, taker.spec)) await flow.cluster.services.replace(taker.id, spec, taker.version, flow.call)
 }
 
 /** The first write of a service is conditional on the version that the deploy compared with its files. */

@@ -46,6 +46,9 @@ export const knownBugs: Readonly<Record<string, string>> = {
   'a scale does not resume a paused restart': 'pre-deploy,deploy bad migration,restart,scale to zero,scale up',
   'a scale does not start a restored version whose pre-deploy command has failed':
     'pre-deploy,deploy,deploy bad migration detached,service rollback to failed,scale to zero,scale up',
+  'a second write of a service keeps the rule that was added by hand':
+    'cron,deploy rule,deploy,deploy moved path,rollback,rule by hand in migration',
+  'a path moves with the rule that was added by hand': 'deploy,rule by hand on moving path',
   'a confirmation is stale after a rollback that changed no service':
     'pre-deploy,deploy,deploy,rollback,stale rollback after rollback',
 }

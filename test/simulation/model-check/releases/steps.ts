@@ -143,6 +143,21 @@ export const steps: Readonly<Record<string, Step>> = {
       o.oracle.protectedPaths.add('/metrics')
     },
   },
+  /** Only known histories have this step, because the oracle takes every rule on `/admin` to come from the files. */
+  'rule by hand on moving path': {
+    weight: 0,
+    isPossible: (o) =>
+      isServing(o) && o.variant.migration === 'job' && !o.files.hasAdmin && !o.oracle.protectedPaths.has('/admin'),
+    async take(o) {
+      const files = o.edit({ hasAdmin: true })
+      const call = await startSlowly(o, files)
+      await protect(o, '/admin')
+      o.sim.opened.clear()
+      await o.deploy(files, o.following(call))
+      if (o.sim.opened.has('/admin')) o.sim.finds('access', '/admin was open while it moved')
+      o.oracle.protectedPaths.add('/admin')
+    },
+  },
   'leader crash in migration': { weight: 0.5, isPossible: isServing, take: (o) => restartInMigration(o) },
   upgrade: {
     weight: 8,
@@ -360,10 +375,10 @@ async function restart(o: Operator): Promise<void> {
   o.oracle.restart()
 }
 
-async function protect(o: Operator): Promise<void> {
+async function protect(o: Operator, path = '/metrics'): Promise<void> {
   const change = (spec: ServiceSpec): ServiceSpec => ({
     ...spec,
-    routes: (spec.routes ?? []).map((route) => (route.path === '/metrics' ? { ...route, ...rule } : route)),
+    routes: (spec.routes ?? []).map((route) => (route.path === path ? { ...route, ...rule } : route)),
   })
   await o.sim.cluster.services.update(web, change, quietly)
 }
