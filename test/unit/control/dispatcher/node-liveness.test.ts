@@ -338,19 +338,22 @@ t.test(
       sinceMs: time,
       heardMs: time,
     })
-    const input: fc.Arbitrary<NodeInput> = fc.record(
-      {
-        state: fc.constantFrom<NodeState>('ready', 'degraded', 'unknown', 'down'),
-        message: fc.constantFrom('', heldMessage),
-        session: fc.constantFrom('registered', 'expected' as const),
-        heardMs: time,
-        ended: fc.constantFrom<Evidence>('refused', 'reset', 'closed', 'silent', 'local'),
-        endedMs: time,
-        isConfirmed: fc.boolean(),
-        member,
-      },
-      { requiredKeys: ['state', 'heardMs', 'session'] },
-    )
+    const input: fc.Arbitrary<NodeInput> = fc
+      .record(
+        {
+          state: fc.constantFrom<NodeState>('ready', 'degraded', 'unknown', 'down'),
+          message: fc.constantFrom('', heldMessage),
+          session: fc.constantFrom('registered', 'expected' as const),
+          heardMs: time,
+          ended: fc.constantFrom<Evidence>('refused', 'reset', 'closed', 'silent', 'local'),
+          endedMs: time,
+          isConfirmed: fc.boolean(),
+          member,
+        },
+        { requiredKeys: ['state', 'heardMs', 'session'] },
+      )
+      // The leader replaces the message when it marks a node as down.
+      .map((its) => (its.state === 'down' ? { ...its, message: '' } : its))
     await fc.assert(
       fc.property(fc.array(input, { minLength: 1, maxLength: 12 }), (all) => {
         const nowMs = 100_000
