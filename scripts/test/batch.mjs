@@ -1,6 +1,8 @@
 // Runs the test files of SKEIN_TEST_FILES in one process. Loading tap and lib/ costs more than most files take.
 // Reports to the runner which file and which tests are under way, what has failed, and what each file has cost.
+
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { delimiter } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
@@ -14,6 +16,10 @@ let before = { wall: 0, cpu: 0 }
 
 reportTestsOf(t, [])
 process.once('exit', reportCost)
+
+// A verdict must not depend on luck. Release tests, and a file that runs by itself, draw new seeds.
+if (paths.some((path) => !path.endsWith('.release.test.js') && readFileSync(path, 'utf8').includes('fast-check')))
+  (await import('fast-check')).configureGlobal({ seed: 1 })
 
 if (paths.length === 1) await import(pathToFileURL(current).href)
 else await runInTurn()
