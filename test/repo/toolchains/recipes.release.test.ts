@@ -56,6 +56,7 @@ const recipes: readonly { file: string; scaffold?: string; prints: string | RegE
   { file: 'express-session.mjs', prints: '1 2\n' },
   { file: 'fastify-session.mjs', prints: '1 2\n' },
   { file: 'rate-limit.mjs', prints: '200,200,200,200,200,429\n' },
+  { file: 'fastify-rate-limit.mjs', prints: '200,200,200,200,200,429\n' },
   { file: 'socket-io.mjs', scaffold: 'socket.io-client', prints: "[] { item: 'tea' }\n" },
   {
     file: 'cache-manager.mjs',

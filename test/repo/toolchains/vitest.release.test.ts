@@ -24,5 +24,5 @@ t.test("Vitest runs testDriver on the example's driver", slow, async (t) => {
   const report = await run(dir, [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json', 'thread-driver'], {
     TMPDIR: dir,
   })
-  t.has(JSON.parse(report), { success: true, numPassedTests: 20 })
+  t.has(JSON.parse(report), { success: true, numPassedTests: 21 })
 })
