@@ -179,10 +179,14 @@ export function dependencyUpdateGate(view: StoreView, service: Service): StartGa
   return service.rollout?.awaitsMember ? open : conditionGate(view, service, 'service_started', new Map())
 }
 
+/** A good version has passed the gate before, and so has the one to which a failed update returns. */
+export function restoresStarted(service: Service): boolean {
+  return restoresGood(service) || service.rollout?.rollback?.failure !== undefined
+}
+
 /** True if the current task template already has a task, or has had one. */
 function hasStarted(view: StoreView, service: Service, spec: ResolvedServiceSpec): boolean {
-  // A good version has passed the gate before, and so has the one to which a failed update returns.
-  if (restoresGood(service) || service.rollout?.rollback?.failure !== undefined) return true
+  if (restoresStarted(service)) return true
   // A sleeping service has no task that would show it.
   if (service.spec.autoscale?.min === 0 && isProven(service)) return true
   const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)

@@ -2,13 +2,14 @@
 // new version has run successfully (is proven), a slot that needs a task may get the last good version instead. An update is held
 // while it is paused, or waits for a dependency or a start-first canary.
 
-import { hasEnded, isUnderWay, lastGood, restoresGood } from '../../../model/tasks/rollout.js'
+import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
 import { holderOf, type Slot, viableTasks } from '../slots.js'
+import { restoresStarted } from '../start-conditions.js'
 import { isMeantToRun, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
@@ -36,8 +37,7 @@ export function versionFor(context: RolloutContext, { number, tasks }: Slot): nu
 
 /** A rollback gives every new task the restored version, unless that has never worked and still waits at its start gate. */
 function mayRestore({ service, gate }: RolloutContext): boolean {
-  const { rollback } = service.rollout ?? {}
-  return rollback !== undefined && (gate.state === 'open' || rollback.failure !== undefined || restoresGood(service))
+  return service.rollout?.rollback !== undefined && (gate.state === 'open' || restoresStarted(service))
 }
 
 /**
