@@ -1,5 +1,6 @@
-import { createHash, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../../base/clock.js'
+import { sha256Hex } from '../../../base/values/sha256.js'
 import type { SessionAccess } from './protocol.js'
 
 /** Long enough to open a tunnel first, and short enough that a link in an old log is worthless. */
@@ -50,5 +51,5 @@ export function issueSecret<T>(entries: Map<string, T>, value: T, countMax = ret
 }
 
 export function digestOf(secret: string): string {
-  return createHash('sha256').update(secret).digest('hex')
+  return sha256Hex(secret)
 }
