@@ -113,6 +113,23 @@ function cutStopShort(deploy: Deploy): void {
   deploy.stop(stopping)
 }
 
+/**
+ * An old follower is killed while the leader waits for further stops. The third voter has just started, so the leader would demote
+ * it first, and then depend on the dead one.
+ */
+function killEarlyInStop(deploy: Deploy): void {
+  const { sim } = deploy
+  const [stopping] = deploy.wanted.filter(({ replica }) => !replica?.isLeading) as [Instance]
+  deploy.isReady(deploy.add(1))
+  deploy.forget([stopping])
+  stopping.stop(3_000, 30_000)
+  const isAnnounced = (): boolean => stopping.leader?.records.get(stopping.id)?.isStopping === true
+  while (stopping.isUp && !isAnnounced()) sim.pass(1)
+  // The leader waits for half a second. A kill between the two demotions that follow still costs the quorum.
+  sim.pass(sim.oneOf(300, 350, 400))
+  stopping.kill()
+}
+
 /** The leader demotes a stopping instance and crashes. Its last messages reach only that instance. */
 function crashAtDemotion(deploy: Deploy): void {
   const { sim } = deploy
@@ -230,6 +247,7 @@ const others: readonly Pattern[] = [
     }),
   ),
   { name: 'A stop is killed between two changes of the voters, 3', count: 3, outcomes: everywhere('ok'), run: cutStopShort },
+  { name: 'A stop is killed before the voters shrink, 2', count: 2, outcomes: everywhere('ok'), run: killEarlyInStop },
   {
     name: 'The leader crashes as it demotes a stopping instance, 4',
     count: 4,
@@ -315,7 +333,22 @@ const standbys: Pattern = {
   run: (deploy) => void [1, 1, 1].map((count) => lose(deploy, count)),
 }
 
-export const patterns: readonly Pattern[] = [...deploys, ...failedDeploys, ...others, ...servers, standbys]
+/** The voters get their signal together, and none has jobs to finish. The standbys that stay must become the majority. */
+function stopVoters(deploy: Deploy): void {
+  const voters = deploy.wanted.filter(({ id, replica }) => replica?.conf.voters.includes(id))
+  deploy.forget(voters)
+  for (const each of voters) each.stop(0, 30_000)
+}
+
+const shrinking: Pattern = {
+  name: 'The voters stop together, 5, managers: 3',
+  count: 5,
+  managers: 3,
+  outcomes: ['ok'],
+  run: stopVoters,
+}
+
+export const patterns: readonly Pattern[] = [...deploys, ...failedDeploys, ...others, ...servers, standbys, shrinking]
 
 /**
  * What a seed selects: whether old instances are killed, whether new ones may still bootstrap a cluster, whether pauses and

@@ -35,6 +35,12 @@ const mutants: Record<
     only: 'as it demotes',
     fails: /expected ok/,
   },
+  'a stopping voter that keeps its vote exits before the other votes have moved': {
+    file: `${members}/succession`,
+    returns: ['awaitsOtherVotes', 'false'],
+    only: 'The voters stop together',
+    fails: /expected ok/,
+  },
   'a stopping leader does not complete a demotion': {
     file: `${members}/role-controller`,
     returns: ['isForStoppingLeader', "type === 'change'"],
