@@ -13,6 +13,7 @@ import type { ManagerAddress, SessionApi } from '../../protocol/contract/peers/s
 import type { Status } from '../../protocol/contract/status.js'
 import { type Identity, openSecret, sealSecret } from '../../protocol/security/index.js'
 import type { Store } from '../../protocol/store/store.js'
+import { votersOf } from '../../raft/core/membership.js'
 import type { RaftRunner } from '../../raft/runner/index.js'
 import { ControlServer } from './api/control-server.js'
 import { writerOf } from './api/writer.js'
@@ -510,7 +511,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       ownVote: () => this.vote,
       controllers: () => (this.leading ? this.#leaderTerm?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
-      voters: () => ({ all: raft.status().conf.voters, responsive: this.#voters.reachable() }),
+      voters: () => ({ all: votersOf(raft.status().conf), responsive: this.#voters.reachable() }),
       snapshotTransfers: () => raft.status().transfers,
       observeLeader: (listener) => this.observeLeader(listener),
       readSecret: secretOpener(store, o),

@@ -75,6 +75,11 @@ export function isJoint(conf: ConfState): boolean {
   return conf.votersOutgoing.length > 0
 }
 
+/** An outgoing voter counts until the joint configuration has ended. */
+export function votersOf(conf: ConfState): readonly RaftId[] {
+  return isJoint(conf) ? sorted([...new Set([...conf.voters, ...conf.votersOutgoing])]) : conf.voters
+}
+
 /**
  * Checks the invariants of a configuration.
  * @throws {RaftError} ERR_CONF_CHANGE naming the violated invariant

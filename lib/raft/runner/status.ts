@@ -1,4 +1,5 @@
 import type { ConfState, ProgressStatus, RaftId, RawNode } from '../core/index.js'
+import { votersOf } from '../core/membership.js'
 import type { Applier } from './requests/applier.js'
 import { copyConf, type RaftRole, roleOf } from './role-events.js'
 import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
@@ -88,7 +89,8 @@ export class LastContacts {
     return this.#ticks - (this.#lastContact.get(id)?.atTick ?? Number.NEGATIVE_INFINITY) <= withinTicks
   }
 
-  quorum(self: RaftId, { voters }: ConfState, withinTicks: number): QuorumStatus {
+  quorum(self: RaftId, conf: ConfState, withinTicks: number): QuorumStatus {
+    const voters = votersOf(conf)
     const answering = voters.filter((id) => id === self || this.isHeard(id, withinTicks))
     return { voters: voters.length, reachable: answering.length, answering }
   }

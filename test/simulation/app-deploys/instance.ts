@@ -8,6 +8,7 @@ import { describeQuorumLoss, type QuorumLoss, reportLossEveryMs } from '../../..
 import { awaitsDemotion, awaitsLaterWrite, successorOf } from '../../../lib/control/manager/members/succession.js'
 import { DuplicatePeers, probeEveryMs } from '../../../lib/model/nodes/duplicates.js'
 import type { NodeDescription } from '../../../lib/model/nodes/node.js'
+import { votersOf } from '../../../lib/raft/core/membership.js'
 import { Founder } from './founder.js'
 import { Cluster, Replica, recordOf } from './replica.js'
 import { type Disk, electionMs, type PlatformSimulation, tickMs } from './simulation.js'
@@ -145,7 +146,7 @@ export class Instance {
       return
     }
     this.#begin('draining')
-    this.#mayBeCounted = this.replica.conf.voters.includes(this.id)
+    this.#mayBeCounted = votersOf(this.replica.conf).includes(this.id)
     this.after(jobMs, () => this.#begin('departing'))
     this.sim.after(graceMs, () => this.kill())
   }
@@ -208,7 +209,7 @@ export class Instance {
   /** One tick of a manager: drives Raft, updates its own node record through the leader, and looks for a second cluster. */
   #manage(replica: Replica): void {
     replica.tick()
-    this.#mayBeCounted ||= this.isStopping && replica.conf.voters.includes(this.id)
+    this.#mayBeCounted ||= this.isStopping && votersOf(replica.conf).includes(this.id)
     const [{ leader }, { now }] = [replica, this.sim]
     if (leader !== undefined) [this.#leaderSeenAtMs, this.loss] = [now, undefined]
     if (now - this.#leaderSeenAtMs >= reportLossEveryMs) this.#reportLoss(replica)
@@ -243,7 +244,7 @@ export class Instance {
   }
 
   #reportLoss({ conf, records }: Replica): void {
-    const voters = conf.voters.map((id) => ({
+    const voters = votersOf(conf).map((id) => ({
       name: `${id}`,
       ...records.get(id),
       isReachable: this.sim.reach(this, id) !== undefined,
@@ -272,12 +273,12 @@ export class Instance {
       .filter(({ raftId }) => (sim.reach(this, raftId)?.phase ?? 'departing') !== 'departing')
       .map(({ raftId, isStopping, process }) => ({ raftId, isStopping, startedAtMs: process?.startedAtMs }))
     const heir = isLeading ? successorOf({ ...status, staying, responsive: new Set(status.quorum.answering) }) : undefined
-    const linked = conf.voters.filter((id) => sim.reach(this, id) !== undefined).length
+    const linked = votersOf(conf).filter((id) => sim.reach(this, id) !== undefined).length
     const waitedMs = sim.now - this.#phaseAtMs
     const mayGetVote = leader !== undefined && waitedMs < recordedWithinMs && this.#report(replica, undefined)
     // A manager without a disk cannot return, so it waits to be removed. One with a disk waits only for a demotion that is due,
     // or to hand over leadership.
-    const awaitsWrite = this.#mayBeCounted && awaitsLaterWrite(conf.voters, self, staying)
+    const awaitsWrite = this.#mayBeCounted && awaitsLaterWrite(votersOf(conf), self, staying)
     const waits = this.disk.isEphemeral
       ? staying.length > 0 && (leader ?? replica).records.has(self)
       : mayGetVote || heir !== undefined || awaitsWrite || awaitsDemotion(replica.facts(), self, staying, linked)

@@ -113,10 +113,7 @@ function cutStopShort(deploy: Deploy): void {
   deploy.stop(stopping)
 }
 
-/**
- * An old follower is killed while the leader waits for further stops. The third voter has just started, so the leader would demote
- * it first, and then depend on the dead one.
- */
+/** An old follower is killed early in its stop. The third voter has just started, and loses its vote too. */
 function killEarlyInStop(deploy: Deploy): void {
   const { sim } = deploy
   const [stopping] = deploy.wanted.filter(({ replica }) => !replica?.isLeading) as [Instance]
@@ -125,9 +122,22 @@ function killEarlyInStop(deploy: Deploy): void {
   stopping.stop(3_000, 30_000)
   const isAnnounced = (): boolean => stopping.leader?.records.get(stopping.id)?.isStopping === true
   while (stopping.isUp && !isAnnounced()) sim.pass(1)
-  // The leader waits for half a second. A kill between the two demotions that follow still costs the quorum.
-  sim.pass(sim.oneOf(300, 350, 400))
+  // The leader waits for half a second, and then demotes both.
+  sim.pass(sim.oneOf(300, 400, 500, 550, 600, 650, 700))
   stopping.kill()
+}
+
+/** A third instance starts, and either of the two standbys crashes as the voters first change. */
+function crashAtGrowth(deploy: Deploy): void {
+  const { sim } = deploy
+  const standbys = [...deploy.wanted.filter(({ replica }) => !replica?.isLeading), ...deploy.add(1)]
+  const crashing = sim.oneOf(...standbys)
+  sim.onVotersChanged = () => {
+    sim.onVotersChanged = undefined
+    crashing.kill()
+    deploy.forget([crashing])
+  }
+  sim.pass(15_000)
 }
 
 /** The leader demotes a stopping instance and crashes. Its last messages reach only that instance. */
@@ -248,6 +258,7 @@ const others: readonly Pattern[] = [
   ),
   { name: 'A stop is killed between two changes of the voters, 3', count: 3, outcomes: everywhere('ok'), run: cutStopShort },
   { name: 'A stop is killed before the voters shrink, 2', count: 2, outcomes: everywhere('ok'), run: killEarlyInStop },
+  { name: 'A standby crashes as the voters grow, 2', count: 2, outcomes: everywhere('ok'), run: crashAtGrowth },
   {
     name: 'The leader crashes as it demotes a stopping instance, 4',
     count: 4,

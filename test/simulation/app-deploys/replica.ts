@@ -22,6 +22,7 @@ import {
   RawNode,
   type Ready,
 } from '../../../lib/raft/core/index.js'
+import { votersOf } from '../../../lib/raft/core/membership.js'
 import { roleOf } from '../../../lib/raft/runner/role-events.js'
 import { LastContacts, type RaftRunnerStatus } from '../../../lib/raft/runner/status.js'
 import { History } from './history.js'
@@ -159,7 +160,7 @@ export class Replica {
     return {
       cluster: { level, ...(cluster.expect !== undefined && { expect: cluster.expect }) },
       records: [...this.records.values()],
-      voters: this.conf.voters,
+      voters: votersOf(this.conf),
       own: { node: `${id}`, managers },
       nowMs: sim.now + sim.skippedMs,
       electionMs,
@@ -254,7 +255,7 @@ export class Replica {
       this.#drive(() => this.#node.transferLeader(step.to))
       return
     }
-    if (step.type === 'change') this.#drive(() => this.#node.proposeConfChange({ changes: [step.change] }))
+    if (step.type === 'change') this.#drive(() => this.#node.proposeConfChange({ changes: step.changes }))
     else this.submit(({ records }) => records.delete(step.member.raftId))
     if (step.type === 'forget') this.cluster.forgotten.add(step.member.raftId)
     this.#stepIndex = this.#node.lastIndex()

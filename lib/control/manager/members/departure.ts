@@ -8,6 +8,7 @@ import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
 import type { Store } from '../../../protocol/store/store.js'
+import { votersOf } from '../../../raft/core/membership.js'
 import type { MembershipView } from '../../dispatcher/index.js'
 import type { FeatureDeps } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
@@ -99,7 +100,7 @@ export async function giveUpVote(deps: DepartureDeps): Promise<void> {
 /** False if the voters may not know yet that this manager has lost its vote. Never rejects. */
 async function isDemotionKnown(deps: DepartureDeps): Promise<boolean> {
   const { id: self, conf } = deps.raft.status()
-  const isWriteDue = deps.ownVote().hasVotedInStop && awaitsLaterWrite(conf.voters, self, stayingManagers(deps))
+  const isWriteDue = deps.ownVote().hasVotedInStop && awaitsLaterWrite(votersOf(conf), self, stayingManagers(deps))
   return !isWriteDue || (await hasRepeatedStop(deps))
 }
 
@@ -122,7 +123,7 @@ export function mayLoseVote(deps: DepartureDeps): boolean {
 /** Includes this manager. */
 function linkedVoters({ raft, links, pool }: DepartureDeps): number {
   const { id: self, conf } = raft.status()
-  return conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined).length
+  return votersOf(conf).filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined).length
 }
 
 /** Returns a function that gives the time until which this manager waits for a change of the voters. Each election extends it. */
@@ -184,7 +185,7 @@ async function installSuccessor(deps: DepartureDeps, endMs: number): Promise<boo
   await recordStopped(deps, endMs).catch((error) => deps.logger.debug({ error: messageOf(error) }, 'the stop was not recorded'))
   await handOver(deps)
   await moveVotes(deps, endMs)
-  const { voters } = deps.raft.status().conf
+  const voters = votersOf(deps.raft.status().conf)
   return view.staying.some(({ raftId, isStopping }) => !isStopping || voters.includes(raftId))
 }
 

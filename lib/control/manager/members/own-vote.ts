@@ -8,6 +8,8 @@ import { pause } from '../../../base/pause.js'
 import { array, boolean, natural } from '../../../base/wire/decode.js'
 import { supports } from '../../../model/capabilities.js'
 import type { ProcessReport } from '../../../model/nodes/voting.js'
+import { votersOf } from '../../../raft/core/membership.js'
+import type { ConfState } from '../../../raft/core/state.js'
 import type { FeatureDeps } from '../feature-list.js'
 import { trialElections, type VoteFacts } from './electorate.js'
 import { isSettledUnderLastRelease } from './last-release.js'
@@ -62,7 +64,7 @@ export class OwnVote {
     })
     // Replaying the log reports no change.
     const unobserve = this.#deps.raft.observe((event) => {
-      if (event.type === 'conf') this.#noteVote(event.conf.voters)
+      if (event.type === 'conf') this.#noteVote(event.conf)
       this.#publishIfStale()
     })
     return () => {
@@ -75,7 +77,7 @@ export class OwnVote {
   /** Tells the leader that this manager is stopping, and retries in the background. The leader decides about the vote. */
   resign(): void {
     this.#hasResigned = true
-    this.#noteVote(this.#deps.raft.status().conf.voters)
+    this.#noteVote(this.#deps.raft.status().conf)
     this.#publishIfStale()
   }
 
@@ -84,8 +86,8 @@ export class OwnVote {
     return this.#send(true)
   }
 
-  #noteVote(voters: readonly number[]): void {
-    this.#hasVotedInStop ||= this.#hasResigned && voters.includes(this.#deps.raft.status().id)
+  #noteVote(conf: ConfState): void {
+    this.#hasVotedInStop ||= this.#hasResigned && votersOf(conf).includes(this.#deps.raft.status().id)
   }
 
   /** Resolves once the leader has no more votes to move for this manager, or after `settleElections`. Never rejects. */

@@ -1,4 +1,5 @@
 import type { Store, SubmitOptions } from '../../../protocol/store/store.js'
+import { isJoint } from '../../../raft/core/membership.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import { type ControllerDeps, controllerLoop } from '../controllers/controller.js'
 import type { Controller } from '../controllers/leadership.js'
@@ -36,8 +37,7 @@ export function planMembers(
   deps: Pick<MemberDeps, 'votes' | 'managerRecords'> & { readonly raft: Pick<RaftRunner, 'status'> },
 ): VoterCheck {
   const { id: self, conf, quorum } = deps.raft.status()
-  // A joint change is under way.
-  if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return { againMs: recheckMs }
+  if (isJoint(conf)) return { againMs: recheckMs }
   const managers = deps.managerRecords().map(({ id, raftId, becoming }) => ({ node: id, raftId, becoming }))
   const wanted = managers.filter(({ becoming }) => becoming !== 'worker')
   const leaving = managers.filter(({ becoming }) => becoming === 'worker')
@@ -61,7 +61,7 @@ export async function carryOut(
 ): Promise<unknown> {
   switch (step.type) {
     case 'change':
-      return await raft.changeConf({ changes: [step.change] }, wait)
+      return await raft.changeConf({ changes: step.changes }, wait)
     case 'hand-over':
       return await raft.transferLeadership(step.to)
     // A manager without a directory never returns, so the cluster need not remember that it may join again.

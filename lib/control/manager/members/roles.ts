@@ -29,7 +29,8 @@ export interface RolesView {
 }
 
 export type RolesStep =
-  | { readonly type: 'change'; readonly change: ConfChangeSingle }
+  /** Several changes take effect together, through a joint configuration (thesis §4.3). */
+  | { readonly type: 'change'; readonly changes: readonly ConfChangeSingle[] }
   /** This leader is being demoted. Another leader has to remove it from Raft. */
   | { readonly type: 'hand-over'; readonly to: number }
   /** The member has left Raft. Its record, and then its certificate, may now change to worker. */
@@ -54,9 +55,14 @@ export function planRoles(view: RolesView): RolesStep | undefined {
   const isLeaving = (id: number): boolean => leaving.some(({ raftId }) => raftId === id)
   const mayGo = (id: number): boolean => conf.learners.includes(id) || (!isLeaving(id) && mayRemoveVoter(conf, responsive, id))
   const gone = [...conf.learners, ...conf.voters].find((id) => !wantedIds.has(id) && id !== self && mayGo(id))
-  if (gone !== undefined) return { type: 'change', change: { type: 'r', nodeId: gone } }
+  if (gone !== undefined) return changeOf('r', [gone])
   const missing = wanted.find(({ raftId }) => !members.has(raftId))
-  return missing && { type: 'change', change: { type: 'l', nodeId: missing.raftId } }
+  return missing && changeOf('l', [missing.raftId])
+}
+
+/** Undefined if there are no members to change. */
+export function changeOf(type: ConfChangeSingle['type'], raftIds: readonly number[]): RolesStep | undefined {
+  return raftIds.length === 0 ? undefined : { type: 'change', changes: raftIds.map((nodeId) => ({ type, nodeId })) }
 }
 
 export function isCaughtUp(

@@ -6,6 +6,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
 import { supports } from '../../../model/capabilities.js'
 import { acceptsMemory } from '../../../model/nodes/in-memory.js'
+import { isJoint } from '../../../raft/core/membership.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import { electorateOf, hasStopped, type ManagerRecord, type VoteFacts } from './electorate.js'
 import { isForgotten } from './forget.js'
@@ -80,13 +81,13 @@ export class VoterController {
     const change = JSON.stringify([sight.term, view.voters, chosen.toSorted()])
     const nowMs = this.#deps.clock.now()
     if (this.#due?.change !== change) this.#due = { change, atMs: nowMs, index: sight.commitIndex }
-    const demoted = step.type === 'change' && step.change.type === 'l' ? step.change.nodeId : undefined
-    const needed = [...view.voters, ...chosen].filter((id) => id !== demoted)
+    const demoted = step.type === 'change' ? step.changes.flatMap(({ type, nodeId }) => (type === 'l' ? [nodeId] : [])) : []
+    const needed = [...view.voters, ...chosen].filter((id) => !demoted.includes(id))
     // A stopping voter may be killed during the wait for further stops, so only a response after that wait counts.
-    const waitMs = demoted !== undefined && awaitsFurtherStops(view, chosen) ? togetherElections * facts.electionMs : 0
+    const waitMs = demoted.length > 0 && awaitsFurtherStops(view, chosen) ? togetherElections * facts.electionMs : 0
     const due = { ...this.#due, atMs: this.#due.atMs + waitMs }
     if (nowMs < due.atMs || !this.#haveResponded(assessment, needed, due)) return { againMs: recheckMs }
-    if (demoted !== undefined) this.#warnOfMemory(facts, demoted)
+    for (const id of demoted) this.#warnOfMemory(facts, id)
     return { step, againMs: 0 }
   }
 
@@ -95,6 +96,7 @@ export class VoterController {
    * those that lack the entry `index` have crashed.
    */
   isSettled(raftId: number, index: number): boolean {
+    if (isJoint(this.#deps.raft.status().conf)) return false
     const { view, facts, sight, dials } = this.#assess()
     const hasEntry = (id: number): boolean => id === sight.id || (sight.progress.get(id)?.match ?? 0) >= index
     const managers = view.managers.map((each): Candidate => (hasEntry(each.raftId) ? each : { ...each, state: 'absent' }))

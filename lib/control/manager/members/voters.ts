@@ -2,6 +2,7 @@
 
 import type { Node } from '../../../model/nodes/node.js'
 import { wasLastStalled } from '../../../model/nodes/stalled-disk.js'
+import { votersOf } from '../../../raft/core/membership.js'
 import { keepsUp } from '../../../raft/core/standby-wait.js'
 import type { ManagerOptions } from '../options.js'
 import type { StoreReplica } from '../replica/replica.js'
@@ -18,7 +19,7 @@ export class Voters {
   }
 
   /** The node ids of the voters, with '' for a voter whose node is not known here. */
-  nodes(raftIds = this.#replica.raft.status().conf.voters): readonly string[] {
+  nodes(raftIds = votersOf(this.#replica.raft.status().conf)): readonly string[] {
     return raftIds.map((id) => (id === this.#options.raftId ? this.#options.node : (this.#replica.links.nodeOf(id) ?? '')))
   }
 
@@ -26,7 +27,7 @@ export class Voters {
   reachable(): ReadonlySet<number> {
     const { conf, quorum, role, id } = this.#replica.raft.status()
     if (role === 'leader') return new Set(quorum.answering)
-    const responsive = conf.voters.filter((voter) => {
+    const responsive = votersOf(conf).filter((voter) => {
       if (voter === id) return true
       const node = this.#replica.links.nodeOf(voter)
       return node !== undefined && this.#options.pool.link(node) !== undefined
@@ -43,7 +44,7 @@ export class Voters {
     return {
       cluster: store.view().cluster,
       records: this.records(),
-      voters: raft.status().conf.voters,
+      voters: votersOf(raft.status().conf),
       own: { node, managers, expect },
       nowMs: store.time.peek(),
       electionMs: electionTicks * tickMs,
@@ -65,7 +66,7 @@ export class Voters {
   isOnOneDisk(hasLeader: boolean): boolean {
     const { clock, electionTicks, tickMs } = this.#options
     const { id: self, role, conf, progress, commitIndex } = this.#replica.raft.status()
-    if (conf.voters.length !== 1 || !hasLeader) return false
+    if (votersOf(conf).length !== 1 || !hasLeader) return false
     const isWriting = clock.now() - (this.#replica.raft.writingSinceMs ?? clock.now()) < electionTicks * tickMs
     const counts = (id: number): boolean => {
       const peer = progress.get(id)
@@ -88,7 +89,7 @@ export class Voters {
   roleOf(raftId: number): 'leader' | 'voter' | 'learner' | undefined {
     const { conf, leader } = this.#replica.raft.status()
     if (raftId === leader) return 'leader'
-    if (conf.voters.includes(raftId)) return 'voter'
+    if (votersOf(conf).includes(raftId)) return 'voter'
     return conf.learners.includes(raftId) ? 'learner' : undefined
   }
 

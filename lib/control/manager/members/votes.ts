@@ -6,7 +6,7 @@
  * change, which Raft then makes, so safety never depends on them.
  */
 import type { VotingRule } from '../../../model/nodes/voting.js'
-import { mayRemoveVoter, type RolesStep } from './roles.js'
+import { changeOf, mayRemoveVoter, type RolesStep } from './roles.js'
 
 export interface Candidate {
   readonly raftId: number
@@ -115,23 +115,28 @@ function demotionRank({ state, isSteady }: Candidate): number {
 }
 
 /**
- * Plans the next change towards the chosen voters. It adds or removes one voter (thesis §4.1), and leaves a majority that
- * responds. A change of type `l` makes a manager a learner (a standby), and `v` makes it a voter.
+ * Plans the next change towards the chosen voters. It adds or removes one voter (thesis §4.1) or two, and leaves a majority
+ * that responds. A change of type `l` makes a manager a learner (a standby), and `v` makes it a voter.
  * @param self The leader, which transfers leadership instead of demoting itself.
  */
 export function planVotes(view: Electorate, chosen: readonly number[], self: number): RolesStep | undefined {
   const { voters, managers } = view
   const present = new Set(managers.flatMap(({ raftId, state }) => (state === 'absent' ? [] : [raftId])))
-  const missing = chosen.find((id) => !voters.includes(id))
+  const missing = chosen.filter((id) => !voters.includes(id))
   const going = inOrderOfDemotion(view)
     .filter((each) => !chosen.includes(each.raftId) && (voters.length > chosen.length || goesBeforeSuccessor(each)))
     .map(({ raftId }) => raftId)
     .filter((id) => mayRemoveVoter({ voters }, present, id))
   const heir = runningOf(view).find(({ raftId }) => chosen.includes(raftId) && voters.includes(raftId))
-  if (going[0] === self && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
-  const demoted = going.find((id) => id !== self)
-  if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted } }
-  return missing === undefined ? undefined : { type: 'change', change: { type: 'v', nodeId: missing } }
+  const count = skipsTwoVoters(view, chosen, present) ? 2 : 1
+  if (going.slice(0, count).includes(self) && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
+  return changeOf('l', going.filter((id) => id !== self).slice(0, count)) ?? changeOf('v', missing.slice(0, count))
+}
+
+/** Two voters tolerate no failure. A joint change between one voter and three survives a crash of either manager that it moves. */
+function skipsTwoVoters({ rule, voters }: Electorate, chosen: readonly number[], present: ReadonlySet<number>): boolean {
+  if (rule !== 'auto' || !voters.every((id) => present.has(id))) return false
+  return voters.length === 1 ? chosen.length >= safeVoters : voters.length === safeVoters && chosen.length === 1
 }
 
 /** Promoting first would enlarge the quorum while a voter is missing, so the successor's crash would cost it. */

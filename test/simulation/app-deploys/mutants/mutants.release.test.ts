@@ -68,6 +68,18 @@ const mutants: Record<
     only: 'A stop is killed',
     fails: /expected ok/,
   },
+  'the voters shrink by way of two': {
+    file: votes,
+    returns: ['skipsTwoVoters', 'false'],
+    only: 'before the voters shrink',
+    fails: /expected ok/,
+  },
+  'the voters grow by way of two': {
+    file: votes,
+    returns: ['skipsTwoVoters', 'false'],
+    only: 'as the voters grow',
+    fails: /expected ok/,
+  },
   'votes move although no manager stays': {
     file: votes,
     returns: ['lastVoters', 'voters.slice(0, 1)'],

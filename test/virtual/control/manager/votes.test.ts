@@ -136,18 +136,19 @@ t.test('instances that stop together keep three votes, so any two can start agai
   t.equal(await b?.kv.getText('order'), 'paid')
 })
 
-t.test('an instance that is killed while the voters wait for further stops loses its vote first', async (t) => {
-  const { a, start, crash } = await app(t)
-  const b = await start('b')
-  await pass(11_000)
-  await start('c')
-  t.equal(await votersOf(a), 'abc')
-  const stopped = b.stop()
-  await pass(300)
-  crash('b')
-  await stopped
-  t.strictSame([await votersOf(a), await a.kv.increment('orders')], ['a', 1])
-})
+for (const afterMs of [300, 505, 515, 530])
+  t.test(`an instance is killed ${afterMs} ms into its stop, and the oldest goes on alone`, async (t) => {
+    const { a, start, crash } = await app(t)
+    const b = await start('b')
+    await pass(11_000)
+    await start('c')
+    t.equal(await votersOf(a), 'abc')
+    const stopped = b.stop()
+    await pass(afterMs)
+    crash('b')
+    await stopped
+    t.strictSame([await a.kv.increment('orders'), await votersOf(a)], [1, 'a'])
+  })
 
 t.test('with a fixed number, voters that stop together wait until the standbys have taken their votes', async (t) => {
   const { a, start } = await app(t, { managers: 3 })

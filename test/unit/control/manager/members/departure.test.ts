@@ -26,7 +26,7 @@ function leader() {
       status: () => ({
         id: 1,
         role: 'leader',
-        conf: { voters },
+        conf: { voters, votersOutgoing: [] },
         commitIndex: 9,
         progress: new Map(),
         quorum: { answering: voters },
@@ -95,7 +95,7 @@ function stoppingStandby({ hasVotedInStop }: { hasVotedInStop: boolean }) {
   void giveUpVote({
     ...leader().deps,
     clock,
-    raft: { status: () => ({ id: 1, role: 'follower', term: 1, conf: { voters } }) },
+    raft: { status: () => ({ id: 1, role: 'follower', term: 1, conf: { voters, votersOutgoing: [] } }) },
     facts: () => ({ voters }),
     ownVote: () => ({ isRecorded: true, hasVotedInStop, repeatStop }),
   } as unknown as DepartureDeps).then(() => (stop.hasEnded = true))

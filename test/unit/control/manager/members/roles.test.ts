@@ -19,7 +19,7 @@ const view = (part: Partial<RolesView>): RolesView => ({
   ...part,
 })
 /** A membership change: `v` makes the node a voter, `l` makes it a learner, and `r` removes it. */
-const change = (type: 'v' | 'l' | 'r', nodeId: number): RolesStep => ({ type: 'change', change: { type, nodeId } })
+const change = (type: 'v' | 'l' | 'r', nodeId: number): RolesStep => ({ type: 'change', changes: [{ type, nodeId }] })
 const wanted = (...ids: number[]) => ids.map((raftId) => ({ raftId, node: `n${raftId}` }))
 
 t.test('a new manager is a learner before it votes', async (t) => {

@@ -30,7 +30,7 @@ function parse(row: string, rule: VotingRule = 'auto', expect?: number): { view:
   }
 }
 
-/** Follows the plan to its end. `+2` promotes manager 2, `-2` demotes it, and `>2` makes it the leader. */
+/** Follows the plan to its end. `+2` promotes manager 2, `-2` demotes it, and `>2` makes it the leader. `+2+3` is one step. */
 function play(
   { view, leader }: ReturnType<typeof parse>,
   onStep?: (view: Electorate) => void,
@@ -46,9 +46,9 @@ function play(
       steps.push(`>${leader}`)
       continue
     }
-    const { type, nodeId } = step.change
-    steps.push(`${type === 'v' ? '+' : '-'}${nodeId}`)
-    view = { ...view, voters: type === 'v' ? [...view.voters, nodeId] : view.voters.filter((id) => id !== nodeId) }
+    steps.push(step.changes.map(({ type, nodeId }) => `${type === 'v' ? '+' : '-'}${nodeId}`).join(''))
+    for (const { type, nodeId } of step.changes)
+      view = { ...view, voters: type === 'v' ? [...view.voters, nodeId] : view.voters.filter((id) => id !== nodeId) }
     onStep?.(view)
   }
   return { steps: steps.join(' '), view }
@@ -58,19 +58,21 @@ t.test('the managers that have run longest vote, in an odd number', async (t) =>
   const rows: [name: string, managers: string, steps: string][] = [
     ['two have one voter', 'r* r', ''],
     ['two that bootstrapped together too', 'r* r*', '-2'],
-    ['three have three', 'r* r r', '+2 +3'],
+    ['three have three', 'r* r r', '+2+3'],
     ['four have three', 'r* r* r* r', ''],
     ['an older standby replaces a younger voter', 'r* r* r r*', '+3 -4'],
     ['a manager with a directory comes before an older one without', 'R* r', '+2 >2 -1'],
     ['once it is steady', 'R* n', ''],
-    ['one newcomer of three votes', 'r* r n', '+2 +3'],
+    ['one newcomer of three votes', 'r* r n', '+2+3'],
     ['two do not', 'r* n n', ''],
     ['a full surge gets two of five votes', 'r* r* r* n n n', '+4 +5'],
-    ['instances that start together are no newcomers', 'n* n n', '+2 +3'],
+    ['instances that start together are no newcomers', 'n* n n', '+2+3'],
     ['a stopping voter goes after its successor has come', 'r* r* s* r', '+4 -3'],
     ['a dead voter goes first', 'r* r* a* r', '-3 +4'],
-    ['without a standby, the voters shrink to one', 'r* r* s*', '-3 -2'],
-    ['the quorum never needs a newcomer meanwhile', 'r* n* s*', '-2 -3'],
+    ['without a standby, the voters shrink to one', 'r* r* s*', '-3-2'],
+    ['the quorum needs neither a newcomer nor a stopping voter meanwhile', 'r* n* s*', '-2-3'],
+    ['a leader that is one of the two hands over first', 'r* r*! s*', '>1 -3-2'],
+    ['one voter grows to five by way of three', 'r* r r r r', '+2+3 +4 +5'],
     ['after a crash, the dead one goes first', 'r* r* a*', '-3 -2'],
     ['a leader hands over before it loses its vote', 's* r', '+2 >2 -1'],
     ['the youngest leader too', 'r* r*! a*', '-3 >1 -2'],
