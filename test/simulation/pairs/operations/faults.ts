@@ -94,10 +94,11 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
     async play(sim, meanwhile) {
       const host = choose(sim) ?? sim.firstHost
       const { peer } = host
-      // If a second fault has stopped the host or broken the quorum, the problem list reports the host differently.
+      // If a second fault has stopped the host or broken the quorum, the problem list reports the host differently. A list
+      // becomes `stale` only after the time that an election may take.
       const isReported = async (): Promise<boolean> => {
         const { items, stale } = await sim.cluster.problems()
-        return stale || host.peer !== peer || items.some(({ node }) => node === peer?.node)
+        return stale || sim.leader === undefined || host.peer !== peer || items.some(({ node }) => node === peer?.node)
       }
       const injectAndRecover = async (): Promise<void> => {
         if (peer === undefined) return
