@@ -122,22 +122,38 @@ function killEarlyInStop(deploy: Deploy): void {
   stopping.stop(3_000, 30_000)
   const isAnnounced = (): boolean => stopping.leader?.records.get(stopping.id)?.isStopping === true
   while (stopping.isUp && !isAnnounced()) sim.pass(1)
-  // The leader waits for half a second, and then demotes both.
-  sim.pass(sim.oneOf(300, 400, 500, 550, 600, 650, 700))
+  // The leader waits for half a second, and then demotes both. The kill comes when it applies that change, at the latest.
+  sim.onVotersChanged = () => stopping.kill()
+  sim.pass(sim.oneOf(300, 400, 500, 600, 2_000, 2_000))
   stopping.kill()
+  sim.onVotersChanged = undefined
 }
 
-/** A third instance starts, and either of the two standbys crashes as the voters first change. */
-function crashAtGrowth(deploy: Deploy): void {
+/** At the next change of the voters, a follower that votes afterwards crashes. */
+function crashVoterAtChange(deploy: Deploy): void {
   const { sim } = deploy
-  const standbys = [...deploy.wanted.filter(({ replica }) => !replica?.isLeading), ...deploy.add(1)]
-  const crashing = sim.oneOf(...standbys)
   sim.onVotersChanged = () => {
     sim.onVotersChanged = undefined
+    const leader = deploy.wanted.find(({ replica }) => replica?.isLeading)
+    const followers = deploy.wanted.filter((each) => each !== leader && leader?.replica?.conf.voters.includes(each.id))
+    const crashing = sim.oneOf<Instance | undefined>(...followers)
+    if (crashing === undefined) return
     crashing.kill()
     deploy.forget([crashing])
   }
-  sim.pass(15_000)
+}
+
+/** A third instance starts, and a standby crashes just as it gets its vote. */
+function crashAtGrowth(deploy: Deploy): void {
+  deploy.add(1)
+  crashVoterAtChange(deploy)
+  deploy.sim.pass(15_000)
+}
+
+/** Five voters shrink to three after a crash. They survive a second crash only if the dead voter is the first to be demoted. */
+function crashTwice(deploy: Deploy): void {
+  crashVoterAtChange(deploy)
+  lose(deploy, 1)
 }
 
 /** The leader demotes a stopping instance and crashes. Its last messages reach only that instance. */
@@ -259,6 +275,7 @@ const others: readonly Pattern[] = [
   { name: 'A stop is killed between two changes of the voters, 3', count: 3, outcomes: everywhere('ok'), run: cutStopShort },
   { name: 'A stop is killed before the voters shrink, 2', count: 2, outcomes: everywhere('ok'), run: killEarlyInStop },
   { name: 'A standby crashes as the voters grow, 2', count: 2, outcomes: everywhere('ok'), run: crashAtGrowth },
+  { name: 'A second voter crashes as the voters shrink, 5', count: 5, outcomes: everywhere('ok'), run: crashTwice },
   {
     name: 'The leader crashes as it demotes a stopping instance, 4',
     count: 4,

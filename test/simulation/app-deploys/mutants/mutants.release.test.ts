@@ -65,7 +65,7 @@ const mutants: Record<
   'voters are demoted in any order': {
     file: votes,
     returns: ['demotionRank', '0'],
-    only: 'A stop is killed',
+    only: 'A second voter crashes',
     fails: /expected ok/,
   },
   'the voters shrink by way of two': {
