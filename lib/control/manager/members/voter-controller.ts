@@ -88,6 +88,8 @@ export class VoterController {
     const due = { ...this.#due, atMs: this.#due.atMs + waitMs }
     if (nowMs < due.atMs || !this.#haveResponded(assessment, needed, due)) return { againMs: recheckMs }
     for (const id of demoted) this.#warnOfMemory(facts, id)
+    // If the transfer fails, the successor may have crashed. It must respond again before the next attempt.
+    if (step.type === 'hand-over') this.#due = undefined
     return { step, againMs: 0 }
   }
 

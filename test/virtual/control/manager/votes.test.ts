@@ -6,6 +6,7 @@ import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import type { Peer, PeerOptions } from '../../../../lib/index.js'
 import { recoverRaftDir } from '../../../../lib/peer/offline/raft-recovery.js'
+import { RaftRunner } from '../../../../lib/raft/runner/index.js'
 import { split, TestNode } from '../../../cluster/test-nodes.js'
 import { Calendar, dayMs } from '../../calendar.js'
 import { clock, eventually, freshDir, pass, type Teardown } from '../../support.js'
@@ -149,6 +150,24 @@ for (const afterMs of [300, 505, 515, 530])
     await stopped
     t.strictSame([await a.kv.increment('orders'), await votersOf(a)], [1, 'a'])
   })
+
+t.test('the oldest crashes as the leader hands over to it during a stop, and the leader goes on alone', async (t) => {
+  const { start, crash } = await app(t)
+  const [b, c] = await Promise.all([start('b'), start('c')])
+  const heal = crash('a')
+  const leader = await eventually('a younger manager leads', async () => [b, c].find((peer) => peer.leading))
+  heal()
+  await pass(11_000)
+  t.equal(await votersOf(leader), 'abc')
+  const { transferLeadership } = RaftRunner.prototype
+  const transfers = t.capture(RaftRunner.prototype, 'transferLeadership', function (this: RaftRunner, to: number) {
+    crash('a')
+    return transferLeadership.call(this, to)
+  })
+  await (leader === b ? c : b).stop()
+  t.equal(transfers().length, 1)
+  t.strictSame([await leader.kv.increment('orders'), await votersOf(leader)], [1, leader.name])
+})
 
 t.test('with a fixed number, voters that stop together wait until the standbys have taken their votes', async (t) => {
   const { a, start } = await app(t, { managers: 3 })
