@@ -84,6 +84,7 @@ export async function restore(operator: Operator): Promise<void> {
 /** The manual's commands for cleaning up after a peer that ran with `--keep-tasks`. */
 const removeLeftoverContainers = `docker ps -aq --filter label=skein.node.id | xargs -r docker stop | xargs -r docker rm
 docker network prune --force --filter label=skein.node.id
+docker volume ls -q --filter label=skein.files | xargs -r docker volume rm
 rm -rf /dev/shm/skein-container-*`
 
 async function stopOldCluster(host: Host): Promise<void> {
