@@ -1,0 +1,4 @@
+/** Plays part 15 of 16 of all pairs of operations on a simulated cluster. See ../README.md. */
+import { testPairwiseCases } from '../test-cases.js'
+
+testPairwiseCases('part 15 of all pairs', ['--shard', '15/16'])
