@@ -20,8 +20,8 @@ const { installNode }: { installNode(version: string): Promise<string> } = await
 const script = join(root, 'scripts/debian-13.sh')
 const { name, version } = JSON.parse(read('package.json')) as { readonly name: string; readonly version: string }
 const timeout = 3_000_000
-/** A fresh clone lacks the files of other projects, and a kernel may lack IPv6. Every other test must run. */
-const allowedSkips = /\.\.\/shared\/|IPv6/
+/** A fresh clone lacks the files of other projects, a kernel may lack IPv6, and Node 26.0 lacks `node:ffi`. All else must run. */
+const allowedSkips = /\.\.\/shared\/|IPv6|node:ffi/
 
 t.setTimeout(timeout)
 // `installNode` runs npm in this process's environment.
@@ -44,7 +44,7 @@ t.test("the README's commands pass on Debian 13", { timeout, skip: blocker() }, 
       mkdirSync(join(home, project))
       writeFileSync(join(home, project, 'cluster.mjs'), blocks(read('README.md'), 'js')[0] ?? '')
       execFileSync('chroot', [system, 'chown', '-R', 'user:', '/home/user'])
-      t.match(await offline('node --version'), new RegExp(`^v${major}\\.`))
+      t.match(await offline('node --version'), new RegExp(`^v${major}\\b`))
       await online(`cd ${clone} && npm ci`)
 
       await t.test('the demo recovers from the loss of its leader', { timeout }, async (t) => {

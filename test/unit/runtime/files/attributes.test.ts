@@ -80,11 +80,13 @@ t.test('a transfer fails if the receiver cannot keep an attribute', needsLinux, 
   const dir = attributedTree(t)
   const older = await RemoteIndex.of([{ type: 'key', key: '00'.repeat(16) }])
   t.throws(() => [...sendChanges([`${dir}/from`], older, { isEarly: true })], /the receiving node would drop/)
-  const entry = { path: 'a/f', type: 'file', mode: 0o644, sizeBytes: 0, modifiedMs: 0 } as const
+  const { uid, gid } = fs.statSync(dir)
+  const entry = { path: 'a/f', type: 'file', mode: 0o644, uid, gid, sizeBytes: 0, modifiedMs: 0 } as const
   const archiveWith = (value: string) => Buffer.concat([headerOf({ ...entry, more: recordsOf({ 'user.a': value }) }), archiveEnd])
   await t.rejects(importArchive(`${dir}/to`, archiveWith('x'.repeat(70_000))), /cannot store the extended attribute "user.a" of/)
   await t.rejects(importArchive(`${dir}/to`, archiveWith('x'.repeat(2_000_000))), /too long/)
-  await importArchive(`${dir}/to`, archiveWith('x'))
+  // Only root may give the implied directories their usual owner.
+  await importArchive(`${dir}/to`, archiveWith('x'), { isSent: false, top: { mode: 0o755, uid, gid } })
   t.equal(readAttributes(`${dir}/to/a`, '0'), undefined, 'a directory that the archive only implies gets none')
 })
 
