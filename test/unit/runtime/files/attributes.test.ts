@@ -86,7 +86,7 @@ t.test('a transfer fails if the receiver cannot keep an attribute', needsLinux, 
   await t.rejects(importArchive(`${dir}/to`, archiveWith('x'.repeat(70_000))), /cannot store the extended attribute "user.a" of/)
   await t.rejects(importArchive(`${dir}/to`, archiveWith('x'.repeat(2_000_000))), /too long/)
   // Only root may give the implied directories their usual owner.
-  await importArchive(`${dir}/to`, archiveWith('x'), { isSent: false, top: { mode: 0o755, uid, gid } })
+  await importArchive(`${dir}/to`, archiveWith('x'), { isSent: false, top: { mode: 0o755, uid, gid, holds: 'nothing' } })
   t.equal(readAttributes(`${dir}/to/a`, '0'), undefined, 'a directory that the archive only implies gets none')
 })
 
