@@ -77,7 +77,7 @@ export function isJoint(conf: ConfState): boolean {
 
 /** An outgoing voter counts until the joint configuration has ended. */
 export function votersOf(conf: ConfState): readonly RaftId[] {
-  return isJoint(conf) ? sorted([...new Set([...conf.voters, ...conf.votersOutgoing])]) : conf.voters
+  return isJoint(conf) ? sorted([...conf.voters, ...conf.votersOutgoing]) : conf.voters
 }
 
 /**
