@@ -21,7 +21,8 @@ const script = join(root, 'scripts/debian-13.sh')
 const { name, version } = JSON.parse(read('package.json')) as { readonly name: string; readonly version: string }
 const timeout = 3_000_000
 /** A fresh clone lacks the files of other projects, a kernel may lack IPv6, and Node 26.0 lacks `node:ffi`. All else must run. */
-const allowedSkips = /\.\.\/shared\/|IPv6|node:ffi/
+const maySkip = (reason: string, node: string): boolean =>
+  /\.\.\/shared\/|IPv6/.test(reason) || (node === '26.0.0' && reason.includes('node:ffi'))
 
 t.setTimeout(timeout)
 // `installNode` runs npm in this process's environment.
@@ -57,7 +58,7 @@ t.test("the README's commands pass on Debian 13", { timeout, skip: blocker() }, 
         t.match(output, /^[1-9]\d* passed, 0 failed/m)
         const skips = output.match(/^skipped \d+: .*/gm) ?? []
         t.strictSame(
-          skips.filter((reason) => !allowedSkips.test(reason)),
+          skips.filter((reason) => !maySkip(reason, major)),
           [],
         )
       })
