@@ -7,6 +7,7 @@ import { silentLogger } from '../../../../lib/base/logger.js'
 import type { Peer, PeerOptions } from '../../../../lib/index.js'
 import { recoverRaftDir } from '../../../../lib/peer/offline/raft-recovery.js'
 import { RaftRunner } from '../../../../lib/raft/runner/index.js'
+import { RaftDisk } from '../../../../lib/raft/wal/index.js'
 import { split, TestNode } from '../../../cluster/test-nodes.js'
 import { Calendar, dayMs } from '../../calendar.js'
 import { clock, eventually, freshDir, pass, type Teardown } from '../../support.js'
@@ -151,22 +152,50 @@ for (const afterMs of [300, 505, 515, 530])
     t.strictSame([await a.kv.increment('orders'), await votersOf(a)], [1, 'a'])
   })
 
-t.test('the oldest crashes as the leader hands over to it during a stop, and the leader goes on alone', async (t) => {
-  const { start, crash } = await app(t)
-  const [b, c] = await Promise.all([start('b'), start('c')])
-  const heal = crash('a')
-  const leader = await eventually('a younger manager leads', async () => [b, c].find((peer) => peer.leading))
-  heal()
-  await pass(11_000)
-  t.equal(await votersOf(leader), 'abc')
-  const { transferLeadership } = RaftRunner.prototype
-  const transfers = t.capture(RaftRunner.prototype, 'transferLeadership', function (this: RaftRunner, to: number) {
-    crash('a')
-    return transferLeadership.call(this, to)
+// How soon the stopping voter loses its link to the crashed one depends on their last ping, so the wait varies.
+for (const { electionTicks, waitMs } of [
+  { electionTicks: 10, waitMs: 11_000 },
+  { electionTicks: 20, waitMs: 22_000 },
+  { electionTicks: 20, waitMs: 24_000 },
+  { electionTicks: 20, waitMs: 26_000 },
+])
+  t.test(`the oldest crashes as it is to lead during a stop (${electionTicks} ticks, after ${waitMs} ms)`, async (t) => {
+    const { start, crash } = await app(t, { timing: { electionTicks } })
+    const [b, c] = await Promise.all([start('b'), start('c')])
+    const heal = crash('a')
+    const leader = await eventually('a younger manager leads', async () => [b, c].find((peer) => peer.leading))
+    heal()
+    await pass(waitMs)
+    t.equal(await votersOf(leader), 'abc')
+    const { transferLeadership } = RaftRunner.prototype
+    const transfers = t.capture(RaftRunner.prototype, 'transferLeadership', function (this: RaftRunner, to: number) {
+      crash('a')
+      return transferLeadership.call(this, to)
+    })
+    await (leader === b ? c : b).stop()
+    t.equal(transfers().length, 1)
+    t.strictSame([await leader.kv.increment('orders'), await votersOf(leader)], [1, leader.name])
   })
-  await (leader === b ? c : b).stop()
-  t.equal(transfers().length, 1)
-  t.strictSame([await leader.kv.increment('orders'), await votersOf(leader)], [1, leader.name])
+
+t.test('a leader whose disk hangs does not become the only voter when another instance stops', async (t) => {
+  const { append } = RaftDisk.prototype
+  let diskOfA: RaftDisk | undefined
+  let hang: PromiseWithResolvers<void> | undefined
+  t.capture(RaftDisk.prototype, 'append', async function (this: RaftDisk, batches: Parameters<typeof append>[0]) {
+    diskOfA ??= this
+    if (this === diskOfA) await hang?.promise
+    return await append.call(this, batches)
+  })
+  const { a, start } = await app(t)
+  const [b, c] = await Promise.all([start('b'), start('c')])
+  t.strictSame([a.leading, await votersOf(a)], [true, 'abc'])
+  hang = Promise.withResolvers()
+  try {
+    await c.stop()
+    t.strictSame([await b.kv.increment('orders'), await votersOf(b)], [1, 'b'])
+  } finally {
+    hang.resolve()
+  }
 })
 
 t.test('with a fixed number, voters that stop together wait until the standbys have taken their votes', async (t) => {
