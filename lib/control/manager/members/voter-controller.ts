@@ -17,7 +17,7 @@ import { type Candidate, chooseVoters, type Electorate, isAtRest, isHeldBack, pl
 export interface VoterControllerDeps {
   readonly clock: Pick<Clock, 'now'>
   readonly logger: Pick<Logger, 'warn'>
-  readonly raft: Pick<RaftRunner, 'status' | 'heardAtMs'>
+  readonly raft: Pick<RaftRunner, 'status' | 'heardAtMs'> & Partial<Pick<RaftRunner, 'writingSinceMs'>>
   facts(): VoteFacts
   /** The id of the node's present process, if it is this one or has a link to it. */
   instanceOf(node: string): string | undefined
@@ -182,9 +182,14 @@ export class VoterController {
     return facts.records
       .filter(({ raftId }) => needed.includes(raftId) && !absent.includes(raftId))
       .every((each) => {
-        const hasResponded = each.raftId === sight.id || hasPassed(sight, each.raftId, due)
+        const hasResponded = each.raftId === sight.id ? this.#hasWrittenUntil(due.atMs) : hasPassed(sight, each.raftId, due)
         return hasResponded && this.#hasReported(each, facts) && dials.get(each.raftId) !== 'pending'
       })
+  }
+
+  /** The others can commit without the leader. If its own disk hangs, a change must not make the quorum depend on it. */
+  #hasWrittenUntil(atMs: number): boolean {
+    return (this.#deps.raft.writingSinceMs ?? Number.POSITIVE_INFINITY) > atMs
   }
 
   #planForgetting({ view: { rule, voters }, facts }: Assessment): VotesStep | undefined {
