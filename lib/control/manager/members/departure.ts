@@ -17,7 +17,9 @@ import type { OwnVote } from './own-vote.js'
 import { carryOut, isForStoppingLeader, type MemberDeps, planMembers } from './role-controller.js'
 import { awaitsDemotion, awaitsLaterWrite, type StayingManager, type SuccessionView, successorOf } from './succession.js'
 
-export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 'logger' | 'node' | 'random'>, MemberDeps {
+export interface DepartureDeps
+  extends Pick<FeatureDeps, 'clock' | 'electionMs' | 'features' | 'logger' | 'node' | 'random'>,
+    MemberDeps {
   readonly links: Pick<RaftLinks, 'nodeOf'>
   readonly pool: Pick<LinkPool, 'link' | 'observe'>
   readonly membership: Pick<MembershipView, 'member' | 'observe'> | undefined
@@ -31,6 +33,8 @@ export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 
 
 /** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */
 const leaveWithinMs = 6_000
+/** The same in election timeouts, if that is longer. A leader needs five to give up on a successor that has crashed. */
+const leaveWithinElections = 6
 /** The longer time for a voter whose exit would stop the managers that stay. */
 const neededWithinMs = 25_000
 /** How long a manager waits for its own stop to be recorded. */
@@ -130,11 +134,12 @@ function linkedVoters({ raft, links, pool }: DepartureDeps): number {
 function patience(deps: DepartureDeps): () => number {
   const { clock, raft } = deps
   const latestMs = clock.now() + neededWithinMs
+  const withinMs = Math.max(leaveWithinMs, leaveWithinElections * deps.electionMs)
   let [term, termAtMs] = [raft.status().term, clock.now()]
   return () => {
     if (raft.status().term !== term) [term, termAtMs] = [raft.status().term, clock.now()]
     const isNeeded = (linkedVoters(deps) - 1) * 2 <= deps.facts().voters.length && mayLoseVote(deps)
-    return isNeeded ? latestMs : Math.min(latestMs, termAtMs + leaveWithinMs)
+    return isNeeded ? latestMs : Math.min(latestMs, termAtMs + withinMs)
   }
 }
 

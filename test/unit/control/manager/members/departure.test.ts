@@ -46,6 +46,7 @@ function leader() {
       },
     },
     managerRecords: () => names.map((id, at) => ({ id, role: 'manager', state: 'ready', raftId: at + 1 })),
+    electionMs: 1_000,
   } as unknown as DepartureDeps
   const leave = async (node: string): Promise<void> => {
     left.add(node)
