@@ -61,6 +61,8 @@ export class VoterController {
   readonly #dials = new Map<number, { readonly target: string; readonly atMs: number; succeeded?: boolean }>()
   /** The change that is due, and the check that its participants must pass first. */
   #due: (Check & { readonly change: string }) | undefined
+  /** The process to which this manager last handed over. */
+  #heir: string | undefined
   #hasWarned = false
 
   constructor(deps: VoterControllerDeps, electionMs: number) {
@@ -88,8 +90,11 @@ export class VoterController {
     const due = { ...this.#due, atMs: this.#due.atMs + waitMs }
     if (nowMs < due.atMs || !this.#haveResponded(assessment, needed, due)) return { againMs: recheckMs }
     for (const id of demoted) this.#warnOfMemory(facts, id)
-    // If the transfer fails, the successor may have crashed. It must respond again before the next attempt.
-    if (step.type === 'hand-over') this.#due = undefined
+    if (step.type === 'hand-over') {
+      // If the transfer fails, the successor may have crashed. It must respond again before the next attempt.
+      this.#due = undefined
+      this.#heir = facts.records.find(({ raftId }) => raftId === step.to)?.process?.instance
+    }
     return { step, againMs: 0 }
   }
 
@@ -114,13 +119,24 @@ export class VoterController {
     const facts = this.#deps.facts()
     const sight = { ...raft.status(), heardAtMs: (id: number) => raft.heardAtMs(id) }
     this.#presence.update(sight, clock.now())
-    const all = electorateOf(facts, (record) => this.#stateOf(record, facts))
+    const electorate = electorateOf(facts, (record) => this.#stateOf(record, facts))
+    const all = { ...electorate, incumbent: this.#incumbentOf(electorate, facts, sight.id) }
     const dials = this.#withMemory(facts, all, this.#dialStandbys(facts, all))
     const managers = all.managers.map(
       (each): Candidate => (dials.get(each.raftId) === 'failed' ? { ...each, state: 'absent' } : each),
     )
     // A standby that only dials out is still better than a cluster that stops with its last voter.
     return { facts, sight, dials, view: managers.some(({ state }) => state === 'running') ? { ...all, managers } : all }
+  }
+
+  /**
+   * If this manager leads although its heir runs, the heir could not take over, for example because its disk is slow. Each further
+   * attempt would interrupt writes. Only a newcomer keeps trying, because the quorum must not depend on it.
+   */
+  #incumbentOf({ managers }: Electorate, { records }: VoteFacts, self: number): number | undefined {
+    const heir = this.#heir === undefined ? undefined : records.find(({ process }) => process?.instance === this.#heir)
+    const heirRuns = managers.some(({ raftId, state }) => raftId === heir?.raftId && state === 'running')
+    return heirRuns && managers.some(({ raftId, isSteady }) => raftId === self && isSteady) ? self : undefined
   }
 
   #stateOf(record: ManagerRecord, facts: VoteFacts): Candidate['state'] {

@@ -30,6 +30,8 @@ export interface Electorate {
   readonly managers: readonly Candidate[]
   /** How long a new version must run before the quorum may depend on it. */
   readonly trialMs: number
+  /** The leader, if an older manager has failed to take over from it. It then counts as the oldest. */
+  readonly incumbent?: number | undefined
 }
 
 /** Fewer voters tolerate no failure. */
@@ -54,13 +56,14 @@ function lastVoters({ voters, managers }: Electorate): readonly number[] {
   return staying.length === 0 ? voters : staying
 }
 
-function runningOf({ managers, voters }: Electorate): readonly Candidate[] {
+function runningOf({ managers, voters, incumbent }: Electorate): readonly Candidate[] {
   const lacksVote = ({ raftId }: Candidate): number => Number(!voters.includes(raftId))
   const running = managers.filter(({ state }) => state === 'running')
   // The state must outlive a stop of all instances, so a steady manager with a directory comes before those without one.
   const isMixed = running.some(({ mayReturn }) => !mayReturn)
   const isSecond = ({ mayReturn, isSteady }: Candidate): number => Number(isMixed && !(mayReturn && isSteady))
-  return running.sort((a, b) => isSecond(a) - isSecond(b) || byAge(a, b) || lacksVote(a) - lacksVote(b) || a.raftId - b.raftId)
+  const rankOf = (each: Candidate): number => 2 * isSecond(each) + Number(each.raftId !== incumbent)
+  return running.sort((a, b) => rankOf(a) - rankOf(b) || byAge(a, b) || lacksVote(a) - lacksVote(b) || a.raftId - b.raftId)
 }
 
 function byAge(a: Candidate, b: Candidate): number {

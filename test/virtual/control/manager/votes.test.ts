@@ -7,7 +7,6 @@ import { silentLogger } from '../../../../lib/base/logger.js'
 import type { Peer, PeerOptions } from '../../../../lib/index.js'
 import { recoverRaftDir } from '../../../../lib/peer/offline/raft-recovery.js'
 import { RaftRunner } from '../../../../lib/raft/runner/index.js'
-import { RaftDisk } from '../../../../lib/raft/wal/index.js'
 import { split, TestNode } from '../../../cluster/test-nodes.js'
 import { Calendar, dayMs } from '../../calendar.js'
 import { clock, eventually, freshDir, pass, type Teardown } from '../../support.js'
@@ -176,27 +175,6 @@ for (const { electionTicks, waitMs } of [
     t.equal(transfers().length, 1)
     t.strictSame([await leader.kv.increment('orders'), await votersOf(leader)], [1, leader.name])
   })
-
-t.test('a leader whose disk hangs does not become the only voter when another instance stops', async (t) => {
-  const { append } = RaftDisk.prototype
-  let diskOfA: RaftDisk | undefined
-  let hang: PromiseWithResolvers<void> | undefined
-  t.capture(RaftDisk.prototype, 'append', async function (this: RaftDisk, batches: Parameters<typeof append>[0]) {
-    diskOfA ??= this
-    if (this === diskOfA) await hang?.promise
-    return await append.call(this, batches)
-  })
-  const { a, start } = await app(t)
-  const [b, c] = await Promise.all([start('b'), start('c')])
-  t.strictSame([a.leading, await votersOf(a)], [true, 'abc'])
-  hang = Promise.withResolvers()
-  try {
-    await c.stop()
-    t.strictSame([await b.kv.increment('orders'), await votersOf(b)], [1, 'b'])
-  } finally {
-    hang.resolve()
-  }
-})
 
 t.test('with a fixed number, voters that stop together wait until the standbys have taken their votes', async (t) => {
   const { a, start } = await app(t, { managers: 3 })

@@ -82,6 +82,19 @@ t.test('the managers that have run longest vote, in an odd number', async (t) =>
   for (const [name, managers, steps] of rows) t.equal(play(parse(managers)).steps, steps, name)
 })
 
+t.test('a leader whose transfer has failed counts as the oldest', async (t) => {
+  const rows: [name: string, managers: string, steps: string][] = [
+    ['it becomes the only voter', 'r* r*! s*', '-3-1'],
+    ['the youngest of the others loses its vote', 'r* r* r* r*!', '-3'],
+    ['not if it is stopping', 'r* s*! r*', '>1 -2-3'],
+    ['nor if only the other has a directory', 'r* R*!', '>1 -2'],
+  ]
+  for (const [name, managers, steps] of rows) {
+    const { view, leader } = parse(managers)
+    t.equal(play({ view: { ...view, incumbent: leader }, leader }).steps, steps, name)
+  }
+})
+
 t.test('under a fixed rule, an absent manager keeps its vote until a standby takes it', async (t) => {
   const rows: [name: string, managers: string, rule: VotingRule, expect: number | undefined, steps: string][] = [
     ['all vote, also in an even number', 'r* n', 'all', undefined, '+2'],
