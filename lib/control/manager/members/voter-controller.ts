@@ -13,6 +13,7 @@ import { isForgotten } from './forget.js'
 import { type Check, hasPassed, type LeaderSight, PresenceTracker } from './presence.js'
 import type { RolesStep } from './roles.js'
 import { type Candidate, chooseVoters, type Electorate, isAtRest, isHeldBack, planVotes, safeVoters } from './votes.js'
+import { WriteLag } from './write-lag.js'
 
 export interface VoterControllerDeps {
   readonly clock: Pick<Clock, 'now'>
@@ -42,6 +43,8 @@ export interface VoterCheck {
 const [absentElections, redialElections] = [2, 5]
 /** In election timeouts: how long three voters wait for further stops before they shrink. */
 const togetherElections = 0.5
+/** In election timeouts: a manager that needs this long for a write cannot be relied on to win an election. */
+const slowElections = 0.5
 const recheckMs = 25
 /** How long after its start a standby's vote waits for its first report of memory. */
 const memoryReportMs = 6_000
@@ -57,6 +60,7 @@ interface Assessment {
 export class VoterController {
   readonly #deps: VoterControllerDeps
   readonly #presence: PresenceTracker
+  readonly #lag: WriteLag
   /** By Raft id: the latest dial of each standby. */
   readonly #dials = new Map<number, { readonly target: string; readonly atMs: number; succeeded?: boolean }>()
   /** The change that is due, and the check that its participants must pass first. */
@@ -68,6 +72,7 @@ export class VoterController {
   constructor(deps: VoterControllerDeps, electionMs: number) {
     this.#deps = deps
     this.#presence = new PresenceTracker(absentElections * electionMs)
+    this.#lag = new WriteLag(slowElections * electionMs)
   }
 
   check(): VoterCheck {
@@ -119,6 +124,7 @@ export class VoterController {
     const facts = this.#deps.facts()
     const sight = { ...raft.status(), heardAtMs: (id: number) => raft.heardAtMs(id) }
     this.#presence.update(sight, clock.now())
+    this.#lag.update(sight, clock.now())
     const electorate = electorateOf(facts, (record) => this.#stateOf(record, facts))
     const all = { ...electorate, incumbent: this.#incumbentOf(electorate, facts, sight.id) }
     const dials = this.#withMemory(facts, all, this.#dialStandbys(facts, all))
@@ -130,13 +136,15 @@ export class VoterController {
   }
 
   /**
-   * If this manager leads although its heir runs, the heir could not take over, for example because its disk is slow. Each further
-   * attempt would interrupt writes. Only a newcomer keeps trying, because the quorum must not depend on it.
+   * The leader keeps its vote if the oldest manager writes too slowly to win an election, or if its heir has not taken over. A
+   * transfer would then only interrupt writes. A newcomer does try its heir again, because the quorum should not depend on it.
    */
-  #incumbentOf({ managers }: Electorate, { records }: VoteFacts, self: number): number | undefined {
+  #incumbentOf(view: Electorate, { records }: VoteFacts, self: number): number | undefined {
+    const [oldest = self] = chooseVoters(view)
+    if (this.#lag.isSlow(oldest)) return self
     const heir = this.#heir === undefined ? undefined : records.find(({ process }) => process?.instance === this.#heir)
-    const heirRuns = managers.some(({ raftId, state }) => raftId === heir?.raftId && state === 'running')
-    return heirRuns && managers.some(({ raftId, isSteady }) => raftId === self && isSteady) ? self : undefined
+    const heirRuns = view.managers.some(({ raftId, state }) => raftId === heir?.raftId && state === 'running')
+    return heirRuns && view.managers.some(({ raftId, isSteady }) => raftId === self && isSteady) ? self : undefined
   }
 
   #stateOf(record: ManagerRecord, facts: VoteFacts): Candidate['state'] {

@@ -30,7 +30,7 @@ export interface Electorate {
   readonly managers: readonly Candidate[]
   /** How long a new version must run before the quorum may depend on it. */
   readonly trialMs: number
-  /** The leader, if an older manager has failed to take over from it. It then counts as the oldest. */
+  /** The leader, if an older manager is unfit to take over from it. It then counts as the oldest. */
   readonly incumbent?: number | undefined
 }
 

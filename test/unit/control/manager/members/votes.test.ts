@@ -82,7 +82,7 @@ t.test('the managers that have run longest vote, in an odd number', async (t) =>
   for (const [name, managers, steps] of rows) t.equal(play(parse(managers)).steps, steps, name)
 })
 
-t.test('a leader whose transfer has failed counts as the oldest', async (t) => {
+t.test('a leader counts as the oldest if that one is unfit to take over', async (t) => {
   const rows: [name: string, managers: string, steps: string][] = [
     ['it becomes the only voter', 'r* r*! s*', '-3-1'],
     ['the youngest of the others loses its vote', 'r* r* r* r*!', '-3'],
