@@ -89,7 +89,9 @@ export class VoterController {
     const nowMs = this.#deps.clock.now()
     if (this.#due?.change !== change) this.#due = { change, atMs: nowMs, index: sight.commitIndex }
     const demoted = step.type === 'change' ? step.changes.flatMap(({ type, nodeId }) => (type === 'l' ? [nodeId] : [])) : []
-    const needed = [...view.voters, ...chosen].filter((id) => !demoted.includes(id))
+    // A transfer does not need the leader's disk.
+    const spared = step.type === 'hand-over' ? [sight.id] : demoted
+    const needed = [...view.voters, ...chosen].filter((id) => !spared.includes(id))
     // A stopping voter may be killed during the wait for further stops, so only a response after that wait counts.
     const waitMs = demoted.length > 0 && awaitsFurtherStops(view, chosen) ? togetherElections * facts.electionMs : 0
     const due = { ...this.#due, atMs: this.#due.atMs + waitMs }
@@ -137,14 +139,15 @@ export class VoterController {
 
   /**
    * The leader keeps its vote if the oldest manager writes too slowly to win an election, or if its heir has not taken over. A
-   * transfer would then only interrupt writes. A newcomer does try its heir again, because the quorum should not depend on it.
+   * transfer would then only interrupt writes. A newcomer always hands over, because the quorum should not depend on it.
    */
   #incumbentOf(view: Electorate, { records }: VoteFacts, self: number): number | undefined {
+    if (!view.managers.some(({ raftId, isSteady }) => raftId === self && isSteady)) return undefined
     const [oldest = self] = chooseVoters(view)
     if (this.#lag.isSlow(oldest)) return self
     const heir = this.#heir === undefined ? undefined : records.find(({ process }) => process?.instance === this.#heir)
     const heirRuns = view.managers.some(({ raftId, state }) => raftId === heir?.raftId && state === 'running')
-    return heirRuns && view.managers.some(({ raftId, isSteady }) => raftId === self && isSteady) ? self : undefined
+    return heirRuns ? self : undefined
   }
 
   #stateOf(record: ManagerRecord, facts: VoteFacts): Candidate['state'] {
