@@ -133,8 +133,8 @@ function linkedVoters({ raft, links, pool }: DepartureDeps): number {
 /** Returns a function that gives the time until which this manager waits for a change of the voters. Each election extends it. */
 function patience(deps: DepartureDeps): () => number {
   const { clock, raft } = deps
-  const latestMs = clock.now() + neededWithinMs
   const withinMs = Math.max(leaveWithinMs, leaveWithinElections * deps.electionMs)
+  const latestMs = clock.now() + Math.max(neededWithinMs, 2 * withinMs)
   let [term, termAtMs] = [raft.status().term, clock.now()]
   return () => {
     if (raft.status().term !== term) [term, termAtMs] = [raft.status().term, clock.now()]

@@ -12,7 +12,16 @@ import { electorateOf, hasStopped, type ManagerRecord, type VoteFacts } from './
 import { isForgotten } from './forget.js'
 import { type Check, hasPassed, type LeaderSight, PresenceTracker } from './presence.js'
 import type { RolesStep } from './roles.js'
-import { type Candidate, chooseVoters, type Electorate, isAtRest, isHeldBack, planVotes, safeVoters } from './votes.js'
+import {
+  type Candidate,
+  chooseVoters,
+  type Electorate,
+  isAtRest,
+  isHeldBack,
+  isNewcomer,
+  planVotes,
+  safeVoters,
+} from './votes.js'
 import { WriteLag } from './write-lag.js'
 
 export interface VoterControllerDeps {
@@ -142,12 +151,12 @@ export class VoterController {
    * transfer would then only interrupt writes. A newcomer always hands over, because the quorum should not depend on it.
    */
   #incumbentOf(view: Electorate, { records }: VoteFacts, self: number): number | undefined {
-    if (!view.managers.some(({ raftId, isSteady }) => raftId === self && isSteady)) return undefined
+    const running = view.managers.filter(({ state }) => state === 'running')
+    if (!running.some((each) => each.raftId === self && !isNewcomer(each, running, view.trialMs))) return undefined
     const [oldest = self] = chooseVoters(view)
     if (this.#lag.isSlow(oldest)) return self
     const heir = this.#heir === undefined ? undefined : records.find(({ process }) => process?.instance === this.#heir)
-    const heirRuns = view.managers.some(({ raftId, state }) => raftId === heir?.raftId && state === 'running')
-    return heirRuns ? self : undefined
+    return running.some(({ raftId }) => raftId === heir?.raftId) ? self : undefined
   }
 
   #stateOf(record: ManagerRecord, facts: VoteFacts): Candidate['state'] {

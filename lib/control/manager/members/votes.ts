@@ -84,7 +84,7 @@ function oddSeats(running: readonly Candidate[], trialMs: number): number {
 }
 
 /** Managers that started together are no newcomers to each other. */
-function isNewcomer({ isSteady, startedAtMs }: Candidate, running: readonly Candidate[], trialMs: number): boolean {
+export function isNewcomer({ isSteady, startedAtMs }: Candidate, running: readonly Candidate[], trialMs: number): boolean {
   return !isSteady && running.some((older) => startedAtMs > older.startedAtMs + trialMs)
 }
 

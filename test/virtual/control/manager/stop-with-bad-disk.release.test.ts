@@ -1,64 +1,104 @@
-/** Stops one of three instances while the oldest one's disk is slow or hangs. Writes must go on, whoever leads. */
-import t from 'tap'
+/** Stops one of three instances while a disk is slow or hangs. Writes must go on, whoever leads. */
+import t, { type Test } from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { RaftRunner } from '../../../../lib/raft/runner/index.js'
 import { RaftDisk } from '../../../../lib/raft/wal/index.js'
-import { TestNode } from '../../../cluster/test-nodes.js'
+import { split, TestNode } from '../../../cluster/test-nodes.js'
 import { network } from '../../network.js'
 import { clock, freshDir, pass } from '../../support.js'
 
-const names = ['a', 'b', 'c']
+const names = 'abc'
+const hangs = Number.POSITIVE_INFINITY
+
+/** Starts a and b, and much later c, and lets `leader` lead. */
+async function app(t: Test, leader: string, electionTicks = 10) {
+  const [{ append }, { start }] = [RaftDisk.prototype, RaftRunner.prototype]
+  const [disks, runners, syncMsOf] = [[] as RaftDisk[], [] as RaftRunner[], new Map<string, number>()]
+  const repaired = Promise.withResolvers<void>()
+  t.capture(RaftDisk.prototype, 'append', async function (this: RaftDisk, batches: Parameters<typeof append>[0]) {
+    if (!disks.includes(this)) disks.push(this)
+    const syncMs = syncMsOf.get(names.charAt(disks.indexOf(this)))
+    if (syncMs !== undefined) await (syncMs === hangs ? repaired.promise : pass(syncMs))
+    return await append.call(this, batches)
+  })
+  t.capture(RaftRunner.prototype, 'start', function (this: RaftRunner) {
+    runners.push(this)
+    return start.call(this)
+  })
+  const options = { logger: silentLogger, timing: { electionTicks } }
+  const nodes = [...names].map((name) => new TestNode(name, freshDir(t), { network, options }))
+  const [a, b, c] = nodes as [TestNode, TestNode, TestNode]
+  t.teardown(() => {
+    syncMsOf.clear()
+    repaired.resolve()
+    return Promise.all(nodes.map((node) => node.stop()))
+  })
+  const statusOf = (name: string) => (runners[names.indexOf(name)] as RaftRunner).status()
+  const join = await (await a.start()).invite('manager')
+  await b.start({ join })
+  await pass(2_200 * electionTicks)
+  await c.start({ join })
+  if (leader !== 'a') await runners[0]?.transferLeadership(statusOf(leader).id)
+  await pass(200)
+  const votersBy = (name: string): string =>
+    [...names].filter((each) => statusOf(name).conf.voters.includes(statusOf(each).id)).join('')
+  t.strictSame([statusOf(leader).role, votersBy(leader)], ['leader', 'abc'])
+  return { a, b, c, syncMsOf, votersBy }
+}
+
+/** Resolves to the number of writes. None may fail. */
+async function writeDuring({ peer }: TestNode, action: () => Promise<unknown>): Promise<number> {
+  let [writes, isWriting] = [0, true]
+  const writer = (async () => {
+    for (; isWriting; await pass(20)) writes = await peer.kv.increment('orders')
+  })()
+  await action()
+  isWriting = false
+  await writer
+  return writes
+}
+
 // With syncs below the election timeout, `a` can win an election and become the only voter, which is a known issue.
-const rows = [
-  ...['b', 'c'].flatMap((leader) => [1_200, 1_900, 3_000].map((syncMs) => ({ leader, syncMs }))),
-  ...names.map((leader) => ({ leader, syncMs: Number.POSITIVE_INFINITY })),
-]
-
-for (const { leader, syncMs } of rows)
+for (const { leader, syncMs } of [
+  ...[...'bc'].flatMap((leader) => [1_200, 1_900, 3_000].map((syncMs) => ({ leader, syncMs }))),
+  ...[...names].map((leader) => ({ leader, syncMs: hangs })),
+])
   t.test(`c stops while ${leader} leads and a's disk syncs in ${syncMs} ms`, async (t) => {
-    const { append } = RaftDisk.prototype
-    const repaired = Promise.withResolvers<void>()
-    let diskOfA: RaftDisk | undefined
-    let isBad = false
-    t.capture(RaftDisk.prototype, 'append', async function (this: RaftDisk, batches: Parameters<typeof append>[0]) {
-      diskOfA ??= this
-      if (isBad && this === diskOfA) await (Number.isFinite(syncMs) ? pass(syncMs) : repaired.promise)
-      return await append.call(this, batches)
-    })
-    const runners: RaftRunner[] = []
-    const { start } = RaftRunner.prototype
-    t.capture(RaftRunner.prototype, 'start', function (this: RaftRunner) {
-      runners.push(this)
-      return start.call(this)
-    })
-    const nodes = names.map((name) => new TestNode(name, freshDir(t), { network, options: { logger: silentLogger } }))
-    const [a, b, c] = nodes as [TestNode, TestNode, TestNode]
-    t.teardown(() => {
-      isBad = false
-      repaired.resolve()
-      return Promise.all(nodes.map((node) => node.stop()))
-    })
-    const join = await (await a.start()).invite('manager')
-    const peer = await b.start({ join })
-    await c.start({ join })
+    const { b, c, syncMsOf, votersBy } = await app(t, leader)
     await pass(11_000)
-    if (leader !== 'a') await runners[0]?.transferLeadership(runners[names.indexOf(leader)]?.status().id ?? 0)
-    await pass(3_000)
-    t.strictSame([nodes[names.indexOf(leader)]?.peer.leading, runners[0]?.status().conf.voters.length], [true, 3])
-
-    isBad = true
-    let [writes, isWriting] = [0, true]
-    const writer = (async () => {
-      for (; isWriting; await pass(20)) writes = await peer.kv.increment('orders')
-    })()
-    await c.stop()
-    isWriting = false
-    await writer
+    syncMsOf.set('a', syncMs)
+    const writes = await writeDuring(b, () => c.stop())
     for (let each = 1; each <= 20; each++) {
       const beganMs = clock.now()
-      t.equal(await peer.kv.increment('orders'), writes + each)
+      t.equal(await b.peer.kv.increment('orders'), writes + each)
       t.ok(clock.now() - beganMs < 100, 'no transfer and no bad disk delays the write')
       await pass(500)
     }
-    t.strictSame(runners[1]?.status().conf.voters, [runners[1]?.status().id], 'b is the only voter')
+    t.equal(votersBy('b'), 'b')
   })
+
+t.test('a newcomer that leads does not become the only voter when the older manager is slow', async (t) => {
+  const { a, b, c, syncMsOf } = await app(t, 'c')
+  syncMsOf.set('b', 400)
+  const writes = await writeDuring(b, () => pass(1_000).then(() => a.stop()))
+  split([c], [b])
+  t.equal(await b.peer.kv.increment('orders'), writes + 1)
+})
+
+t.test('a younger leader whose disk hangs hands over at once when another voter stops', async (t) => {
+  const { b, syncMsOf, votersBy } = await app(t, 'c')
+  await pass(11_000)
+  syncMsOf.set('c', hangs)
+  const beganMs = clock.now()
+  await b.stop()
+  t.ok(clock.now() - beganMs < 2_000, `the stop took ${clock.now() - beganMs} ms`)
+  t.equal(votersBy('a'), 'a')
+})
+
+t.test('with a long election timeout, a stopping voter waits until a leader with a hung disk has handed over', async (t) => {
+  const { b, c, syncMsOf, votersBy } = await app(t, 'a', 50)
+  await pass(55_000)
+  syncMsOf.set('a', hangs)
+  await c.stop()
+  t.strictSame([await b.peer.kv.increment('orders'), votersBy('b')], [1, 'b'])
+})
