@@ -25,7 +25,8 @@ t.test('frequent failovers are a problem, and rolling restarts are not', async (
   const actions: string[] = []
   for await (const { kind, action } of (await settled()).peer.events()) if (kind === 'leader') actions.push(action)
   // The first election and the six planned handovers are all recorded as ordinary.
-  t.same(actions, Array(7).fill('elected'))
+  // One more follows if the first successor loses a tie in age, which its random id decides.
+  t.match(actions.join(' '), /^elected( elected){6,7}$/)
 
   for (let count = 0; count < 6; count++) {
     const leader = await settled()
