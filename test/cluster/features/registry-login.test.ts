@@ -12,6 +12,7 @@ import { lookUpTag } from '../../../lib/features/images/index.js'
 import { createPeer, restoreBackup, writeBackup } from '../../../lib/index.js'
 import { parseImage } from '../../../lib/model/data/image.js'
 import { authorize } from '../../../lib/protocol/contract/authorize.js'
+import { freshDir } from '../../support/cluster.js'
 
 const manifest = '{"schemaVersion":2}'
 const credentials = { username: 'ci', password: 'secret' }
@@ -28,7 +29,7 @@ const registry = `127.0.0.1:${(server.address() as AddressInfo).port}`
 const image = `${registry}/app`
 
 t.test('stored credentials resolve tags, also after a restore, until logout', async (t) => {
-  const dir = t.testdir()
+  const dir = freshDir(t)
   const [file, passphrase] = [join(dir, 'backup'), 'a long passphrase']
   const old = await createPeer({ listen: '127.0.0.1:0' })
   t.teardown(() => old.stop())

@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
+import { freshDir } from '../../../support/cluster.js'
 import type { ChildMessage, MemberOptions, MemberRequest } from './member-process.js'
 
 const program = fileURLToPath(new URL('member-process.js', import.meta.url))
@@ -77,7 +78,7 @@ class Processes {
 }
 
 async function fiveMembers(t: Test): Promise<Processes> {
-  const dir = t.testdir()
+  const dir = freshDir(t)
   const processes = new Processes()
   t.teardown(() => processes.end())
   const bootstrap = [1, 2, 3]

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import type { PeerOptions } from '../../../../../lib/index.js'
+import { freshDir } from '../../../../support/cluster.js'
 import { freePort } from '../../../../support/ports.js'
 import type { Step } from './app.js'
 
@@ -48,7 +49,7 @@ async function startApp(t: Test, options: PeerOptions, heapMb: number) {
 type App = Awaited<ReturnType<typeof startApp>>
 
 async function startApps(t: Test, count: number, heapMb: number): Promise<[App, ...App[]]> {
-  const dir = t.testdir()
+  const dir = freshDir(t)
   const plan = async (name: string) => ({ name, dir: join(dir, name), listen: `127.0.0.1:${await freePort()}`, managers: count })
   const apps: [App, ...App[]] = [await startApp(t, await plan('m1'), heapMb)]
   const invitation = String(await apps[0].run('invite'))
