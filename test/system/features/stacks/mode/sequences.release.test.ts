@@ -13,6 +13,14 @@ import { editSecrets, prune, pruneNetworks, shopOf, shopWithSite, timeout, twins
 
 const { registry, publisher, push, outages } = twins
 
+/** A step that follows the log of web until its start shows, signals the command, and prints how many starts it has shown. */
+function untilLogged(command: string, signal: 'INT' | 'TERM'): string {
+  // `timeout` passes the signal on to the command's whole process group, as a terminal does.
+  const follow = `out=$(mktemp); timeout 120 bash -c "${command}" >$out & follower=$!`
+  const wait = 'while ! grep -q web2 $out && kill -0 $follower; do sleep 0.1; done'
+  return `${follow}; ${wait}; kill -${signal} $follower; wait; grep -c web2 $out; rm $out`
+}
+
 t.test('a container lasts until it is recreated or pruned', { timeout }, async (t) => {
   const { project } = await shopWithSite(t, 'reuse')
   await project.steps([
@@ -144,14 +152,14 @@ t.test("the other subcommands and flags that apps' install instructions use", { 
     ["compose exec -u nobody -e A=b -w /tmp web sh -c 'echo $(id -u) $A $PWD; exit 3'", '65534 b /tmp\n'],
     ['compose logs db | grep -c db1; compose logs --tail 1 --timestamps | wc -l', '1\n3\n'],
     'compose logs --help | grep -e --follow',
-    ['(timeout 8 bash -c "compose logs -f web" || true) | grep -c web2', '1\n'],
+    [untilLogged('compose logs -f web', 'TERM'), '1\n'],
     [
       'echo in >in.log; compose cp in.log db:/data/ && compose cp web:/data copy && ls copy',
       'db.log\nin.log\nweb.log\nworker.log\n',
     ],
     'compose cp db:/missing .',
     'compose restart web',
-    ['(timeout -s INT 15 bash -c "compose up --force-recreate web" || true) | grep -c web2', '1\n'],
+    [untilLogged('compose up --force-recreate web', 'INT'), '1\n'],
     'compose start',
     'compose up -d --force-recreate web',
     'compose up -d -V --no-deps web',
