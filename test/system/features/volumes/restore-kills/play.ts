@@ -70,7 +70,8 @@ async function killDuringRestore(t: Test, site: Site, victim: Victim, moment: Mo
   if (phase === 'done') {
     t.equal(await database.rows(), copiedRows, "the database has the copy's rows")
     // Undo the restore, so that both outcomes end with the previous rows.
-    await endOf(site.cluster, await volumes.restore('rows', { copy: undo?.id ?? 'none', force: true }))
+    const undone = await endOf(site.cluster, await volumes.restore('rows', { copy: undo?.id ?? 'none', force: true }))
+    t.same([undone.phase, undone.reason], ['done', ''], 'the restore is undone')
   }
   const rows = await database.rows()
   // One insert may have been committed without being acknowledged.
