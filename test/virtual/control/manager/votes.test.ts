@@ -76,6 +76,42 @@ t.test("if the sole voter's disk is lost, its standby can be recovered with ever
   t.equal(await (await start('b')).kv.increment('orders'), 51)
 })
 
+/** Three of five managers are cut off in turn. They return just after one of the other two is lost for good. */
+async function loseOneWhileThreeAreAway(t: Teardown, options: PeerOptions) {
+  const cluster = await app(t, options)
+  const { a, start, crash } = cluster
+  const b = await start('b')
+  await pass(11_000)
+  await Promise.all(['c', 'd', 'e'].map((name) => start(name)))
+  await pass(11_000)
+  await a.kv.increment('orders')
+  const heals: (() => void)[] = []
+  for (const name of ['e', 'd', 'c']) {
+    heals.push(crash(name))
+    await pass(3_000)
+  }
+  const [write] = await Promise.allSettled([a.kv.put('late', 'stored', { deadlineMs: 3_000 })])
+  for (const heal of heals) heal()
+  crash('a')
+  await pass(30_000)
+  return { ...cluster, b, wasWritten: write.status === 'fulfilled' }
+}
+
+t.test('absent managers leave one voter, which goes on writing, and whose loss needs a recovery', async (t) => {
+  const { b, wasWritten, start, dirOf } = await loseOneWhileThreeAreAway(t, {})
+  t.equal(wasWritten, true)
+  await t.rejects(b.kv.increment('orders'), { code: 'ERR_SKEIN_NO_QUORUM', message: /0 of 1 managers.*skein raft recover/ })
+  await b.stop()
+  await recoverRaftDir(dirOf('b'))
+  const { kv } = await start('b')
+  t.strictSame([await kv.increment('orders'), await kv.getText('late')], [2, 'stored'])
+})
+
+t.test('with a fixed number, writes wait for the absent managers, and resume without the lost one', async (t) => {
+  const { b, wasWritten } = await loseOneWhileThreeAreAway(t, { managers: 5 })
+  t.strictSame([wasWritten, await b.kv.increment('orders')], [false, 2])
+})
+
 t.test('a version that crashes at startup leaves the old instance working', async (t) => {
   const { a, start, crash } = await app(t)
   await start('b')
