@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { createPeer } from '../../../../lib/index.js'
+import { freshDir } from '../../../support/cluster.js'
 import { eventually } from '../../../support/engine.js'
 import { install } from '../../../support/installation.js'
 import { freePort } from '../../../support/ports.js'
@@ -21,7 +22,7 @@ const options = { skip: process.platform !== 'linux' && 'proxies are kept only o
 t.setTimeout(300_000)
 
 t.test('an ingress node keeps serving while its peer is restarted and upgraded', options, async (t) => {
-  const [home, edgeAddress] = [t.testdir(), '127.0.40.2']
+  const [home, edgeAddress] = [freshDir(t), '127.0.40.2']
   const [port, httpPort] = [await freePort(), await freePort()]
   const manager = await createPeer({ name: 'back', listen: '127.0.40.1:0', httpPort, logger: silentLogger })
   t.teardown(() => manager.stop({ timeoutMs: 0 }))
