@@ -81,7 +81,8 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     managers,
     async () => (reasons.network === undefined ? await openNamespaces(managers) : loopback),
     {
-      peer: { timing: { tickMs: 50, electionTicks: 10 } },
+      // With `auto`, absent managers can leave one voter, and no quorum survives the loss of its disk.
+      peer: { timing: { tickMs: 50, electionTicks: 10 }, managers: only.includes('exchange') ? managers : 'auto' },
       log,
       openDisks: reasons.disk === undefined ? (root) => Disks.open(root) : undefined,
     },

@@ -3,9 +3,9 @@
  * records the clients' key-value operations, and checks that this history is linearizable.
  */
 import { readFileSync } from 'node:fs'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { checkHistory, parseHistory } from '../../../lib/lab/sim/linearizability/index.js'
-import { faults } from '../../cluster/chaos/faults/index.js'
+import { defaultFaults, type FaultName, faultNames, faults } from '../../cluster/chaos/faults/index.js'
 import { recoveryFailures } from '../../cluster/chaos/recovery.js'
 import type { ChaosReport } from '../../cluster/chaos/report.js'
 import { missingPrerequisites, runChaos } from '../../cluster/chaos/run.js'
@@ -19,30 +19,40 @@ const missing = missingPrerequisites()
 const durationMs = 18_000
 let report: ChaosReport | undefined
 
-t.setTimeout(290_000)
+t.setTimeout(580_000)
 
-t.test(
-  'five managers stay linearizable under all faults at once, and serve every client afterwards',
-  { timeout: 280_000 },
-  async (t) => {
-    const historyFile = `${t.testdir()}/history.jsonl`
-    // Each run uses a new seed. A failure prints the seed, and `npm run bench -- chaos --seed` repeats the faults.
-    const seed = process.pid
-    const messages: string[] = []
-    report = await runChaos({ seed, durationMs, historyFile, print: (message) => messages.push(message) })
-    const { verdict, crashes, recoveries, operations, history, faults: made } = report
-    const diagnostics = { story: messages.join('\n') }
-    t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, diagnostics)
-    t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, diagnostics)
-    t.equal(recoveries.length, 2, 'after the faults, and after the final restart')
-    t.strictSame(crashes, [], 'no process ended by itself', diagnostics)
-    t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, diagnostics)
-    // `made` counts the injected faults by kind. These kinds must occur on every machine.
-    t.ok(Math.min(made.kill ?? 0, made.pause ?? 0, made.clock ?? 0, made.exchange ?? 0) > 0, JSON.stringify(made))
-    t.ok(operations.acknowledged > 20, JSON.stringify(operations))
-    t.same(parseHistory(readFileSync(historyFile, 'utf8')), history, 'another checker can read all of it')
-  },
-)
+/** Runs these faults at once, and judges the history and the recovery. */
+async function judgeRun(t: Test, only: readonly FaultName[]): Promise<ChaosReport> {
+  const historyFile = `${t.testdir()}/history.jsonl`
+  // Each run uses a new seed. A failure prints the seed, and `npm run bench -- chaos --seed --only` repeats the faults.
+  const seed = process.pid
+  const messages: string[] = []
+  const report = await runChaos({ seed, durationMs, historyFile, only, print: (message) => messages.push(message) })
+  const { verdict, crashes, recoveries, operations, history, faults: made } = report
+  const diagnostics = { story: messages.join('\n') }
+  t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, diagnostics)
+  t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, diagnostics)
+  t.equal(recoveries.length, 2, 'after the faults, and after the final restart')
+  t.strictSame(crashes, [], 'no process ended by itself', diagnostics)
+  t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, diagnostics)
+  // `made` counts the injected faults by kind. The kinds without needs must occur on every machine.
+  t.ok(
+    only.every((name) => faults[name].needs !== undefined || (made[name] ?? 0) > 0),
+    JSON.stringify(made),
+  )
+  t.ok(operations.acknowledged > 20, JSON.stringify(operations))
+  t.same(parseHistory(readFileSync(historyFile, 'utf8')), history, 'another checker can read all of it')
+  return report
+}
+
+t.test('five fixed voters stay linearizable and recover, although one is lost for good', { timeout: 280_000 }, async (t) => {
+  report = await judgeRun(t, defaultFaults[5])
+})
+
+t.test('five managers with moving votes stay linearizable and recover, if all return', { timeout: 280_000 }, async (t) => {
+  const temporary = faultNames.filter((name) => name !== 'exchange')
+  await judgeRun(t, temporary)
+})
 
 for (const name of ['partition', 'loss', 'full disk', 'power cut'] as const) {
   const { needs } = faults[name]

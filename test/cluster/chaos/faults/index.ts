@@ -25,10 +25,7 @@ export const faults = {
 export type FaultName = keyof typeof faults
 export const faultNames = Object.keys(faults) as readonly FaultName[]
 
-/**
- * The default faults for each number of managers. Clean stops shrink three voters to one, so they are not mixed with the faults
- * that destroy a manager's data.
- */
+/** The default faults for each number of managers. */
 export const defaultFaults: Readonly<Record<3 | 5, readonly FaultName[]>> = {
   3: ['pause', 'partition', 'loss', 'stop'],
   5: faultNames.filter((name) => name !== 'stop'),
