@@ -35,6 +35,10 @@ export class FileHost {
   isFailing = false
   /** If true, a transfer to this host reports no progress. */
   isHung = false
+  /** If true, the leader's calls to end a session fail, and the session stays open. */
+  losesEnds = false
+  /** The ids of the transfers' open sessions. On a real host, each has a helper container that mounts the data. */
+  readonly sessions = new Set<string>()
   /** The services whose containers have been created, in order. */
   readonly started: string[] = []
   readonly #root: string
@@ -161,9 +165,12 @@ export class FileHost {
         const disk = { sizeBytes: 1e10, freeBytes: 1e9 }
         return { places: places.map(() => ({ usedBytes: 1e3, disk })), engineDisk: disk }
       },
-      offerPass: async ({ places }) =>
-        offer({ read: (params) => framesFrom(places.map(rootOf), params as { have?: Uint8Array }) }),
+      offerPass: async ({ id, places }) => {
+        this.sessions.add(id)
+        return offer({ read: (params) => framesFrom(places.map(rootOf), params as { have?: Uint8Array }) })
+      },
       startPass: async ({ id, places, from, pass: number }) => {
+        this.sessions.add(id)
         const frames = bulk().read(from, { pass: number }, new AbortController().signal)
         passes.set(
           id,
@@ -187,6 +194,8 @@ export class FileHost {
           },
         }),
       endData: async ({ id }) => {
+        if (this.losesEnds) throw new Error('the call was lost')
+        this.sessions.delete(id)
         uploads.delete(id)
         return null
       },

@@ -160,6 +160,12 @@ export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   readonly isDropped?: boolean
 }
 
+/**
+ * A node closes its session of a transfer after this long without use. That is long enough for a task's stop and an election.
+ * After it, the next pass has to read the target's files again.
+ */
+export const sessionIdleMs = 300_000
+
 export function isFinalPhase(phase: TransferPhase): boolean {
   return phase === 'done' || phase === 'failed' || phase === 'cancelled'
 }

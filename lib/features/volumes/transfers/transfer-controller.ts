@@ -20,7 +20,7 @@ import {
   workOf,
 } from '../../../control/orchestrator/volumes/work.js'
 import { legIdsOf } from '../../../model/data/restore.js'
-import { type DataCopy, isActive, type Transfer } from '../../../model/data/transfer.js'
+import { type DataCopy, isActive, sessionIdleMs, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { mayBeSame } from './data-decision.js'
@@ -37,6 +37,8 @@ import {
 
 /** The pause between the passes of a transfer whose tasks may not stop yet. */
 const refreshMs = 15_000
+/** Short and constant, so that a node that returns ends its sessions before another restore reaches its last pass. */
+const endRetryMs = 1_000
 const discardWithinMs = 600_000
 const discardPauseMaxMs = 60_000
 
@@ -53,6 +55,7 @@ export class TransferController {
   readonly #progress: WorkProgress
   /** The abort controller of each running step, with a check for whether the step has become obsolete. */
   readonly #steps = new Map<AbortController, () => boolean>()
+  #isFirstRound = true
 
   constructor(deps: PassDeps & ControllerDeps, progress: WorkProgress) {
     this.#progress = progress
@@ -70,14 +73,20 @@ export class TransferController {
 
   #round({ view, spawn }: ControllerRound): void {
     for (const [step, isPointless] of this.#steps) if (isPointless()) step.abort()
-    for (const transfer of view.transfers())
-      if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#runTransfer(transfer))
+    for (const transfer of view.transfers()) {
+      const key = `transfer ${transfer.id}`
+      if (isActive(transfer)) spawn(key, () => this.#runTransfer(transfer))
+      // The previous leader may have stopped between the end of a transfer and the end of its sessions.
+      else if (this.#isFirstRound && this.#deps.store.time.now() < transfer.phaseAtMs + sessionIdleMs)
+        spawn(key, () => this.#endSessions(transfer))
+    }
+    this.#isFirstRound = false
     for (const copy of view.dataCopies()) if (copy.isDropped) spawn(`spare ${copy.id}`, () => this.#discard(copy))
   }
 
   async #runTransfer(first: Transfer): Promise<void> {
-    const { id, from, to } = first
-    const { store, clock, engines } = this.#deps
+    const { id } = first
+    const { store, clock } = this.#deps
     const { signal: stopping } = this.loop
     const count = { passes: 0, errors: 0 }
     for (let transfer = store.view().transfer(id); transfer && isActive(transfer); transfer = store.view().transfer(id)) {
@@ -108,9 +117,29 @@ export class TransferController {
         this.#steps.delete(step)
       }
     }
-    // A node that does not respond ends an idle session by itself.
-    const end = (id: string) => [from, to].map(({ node }) => engines.call(node, 'endData', { id }, engineCallTimeoutMs, stopping))
-    await Promise.allSettled(legIdsOf(first).flatMap(end))
+    await this.#endSessions(first)
+  }
+
+  /**
+   * Ends the nodes' sessions of a transfer that is no longer active. An open session's helper container mounts the data, and the
+   * next restore or move would take it for a writer. A failed call is repeated until the node has ended the idle session by itself.
+   */
+  async #endSessions(transfer: Transfer): Promise<void> {
+    const { clock, engines } = this.#deps
+    const { signal } = this.loop
+    const untilMs = clock.now() + sessionIdleMs
+    const end = async (node: string, id: string): Promise<void> => {
+      while (!signal.aborted && clock.now() < untilMs) {
+        try {
+          await engines.call(node, 'endData', { id }, engineCallTimeoutMs, signal)
+          return
+        } catch {
+          // The node may be unreachable, or not yet connected to a new leader.
+          await pause(clock, endRetryMs, signal)
+        }
+      }
+    }
+    await Promise.all(legIdsOf(transfer).flatMap((id) => [transfer.from, transfer.to].map(({ node }) => end(node, id))))
   }
 
   async #runStep(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {

@@ -1,9 +1,10 @@
 /**
  * The base class for one node's side of a volume move, snapshot, restore or import. It starts a helper container (the "mover")
- * that accesses the files as root, keeps it between copy passes, and closes after `idleMs` without use.
+ * that accesses the files as root, keeps it between copy passes, and closes after `sessionIdleMs` without use.
  */
 
 import { messageOf, SkeinError } from '../../../../base/errors.js'
+import { sessionIdleMs } from '../../../../model/data/transfer.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
 import type { PausedContainers } from '../interruptions/pauses.js'
@@ -22,15 +23,12 @@ export interface DataSessionDeps extends MoverDeps {
   readonly pauses: Pick<PausedContainers, 'pause' | 'resume' | 'hasFault'>
 }
 
-/** Long enough for a task's stop and an election. After it, the next pass has to read the target's files again. */
-const idleMs = 300_000
-
 export class TransferSession {
   readonly deps: DataSessionDeps
   readonly places: readonly DataPlace[]
   readonly #ending = new AbortController()
   readonly #start: () => Promise<DataMover>
-  readonly #idle = setTimeout(() => (this.#commands > 0 ? this.touch() : void this.close()), idleMs).unref()
+  readonly #idle = setTimeout(() => (this.#commands > 0 ? this.touch() : void this.close()), sessionIdleMs).unref()
   #mover: Promise<DataMover> | undefined
   #offer: Disposable | undefined
   #commands = 0
