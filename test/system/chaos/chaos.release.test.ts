@@ -24,22 +24,20 @@ t.setTimeout(580_000)
 /** Runs these faults at once, and judges the history and the recovery. */
 async function judgeRun(t: Test, only: readonly FaultName[]): Promise<ChaosReport> {
   const historyFile = `${t.testdir()}/history.jsonl`
-  // Each run uses a new seed. A failure prints the seed, and `npm run bench -- chaos --seed --only` repeats the faults.
+  // Each start of this file uses a new seed. A failure prints the seed, and `npm run bench -- chaos --seed --only` repeats the faults.
   const seed = process.pid
   const messages: string[] = []
   const report = await runChaos({ seed, durationMs, historyFile, only, print: (message) => messages.push(message) })
-  const { verdict, crashes, recoveries, operations, history, faults: made } = report
+  const { verdict, crashes, recoveries, operations, history, skipped, faults: made } = report
   const diagnostics = { story: messages.join('\n') }
   t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, diagnostics)
   t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, diagnostics)
   t.equal(recoveries.length, 2, 'after the faults, and after the final restart')
   t.strictSame(crashes, [], 'no process ended by itself', diagnostics)
   t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, diagnostics)
-  // `made` counts the injected faults by kind. The kinds without needs must occur on every machine.
-  t.ok(
-    only.every((name) => faults[name].needs !== undefined || (made[name] ?? 0) > 0),
-    JSON.stringify(made),
-  )
+  // `made` counts the injected faults by kind.
+  const possible = only.filter((name) => skipped.every(({ fault }) => fault !== name))
+  t.ok(Math.min(...possible.map((name) => made[name] ?? 0)) > 0, JSON.stringify(made))
   t.ok(operations.acknowledged > 20, JSON.stringify(operations))
   t.same(parseHistory(readFileSync(historyFile, 'utf8')), history, 'another checker can read all of it')
   return report
