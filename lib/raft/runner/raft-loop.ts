@@ -27,6 +27,7 @@ import { CycleScheduler } from './cycle-scheduler.js'
 import { Appender } from './disk/appender.js'
 import { loadStorage, rejectSecondAddition } from './disk/bootstrap.js'
 import { StuckDisk } from './disk/stuck-disk.js'
+import { ElectionBackoff } from './elections/backoff.js'
 import { EarlyElection } from './elections/early-elections.js'
 import { IdlePace } from './elections/idle-pace.js'
 import { provesLeadership, StallGrace } from './elections/stall-grace.js'
@@ -76,6 +77,7 @@ export class RaftLoop {
   readonly #succession: SuccessionTimer
   /** Retries an undecided election before the next timeout. */
   readonly #earlyElection: EarlyElection
+  readonly #backoff: ElectionBackoff
   /** Hands leadership over when this peer's disk hangs. */
   readonly #stuckDisk: StuckDisk
   readonly ticker: Ticker
@@ -183,6 +185,7 @@ export class RaftLoop {
       status: () => this.node.basicStatus(),
       campaign: () => this.node.campaign(),
     })
+    this.#backoff = new ElectionBackoff(options.electionTicks)
     this.#stuckDisk = new StuckDisk({
       writeTimeoutMs: 5 * this.electionMs,
       writingSinceMs: () => this.appender.writingSinceMs,
@@ -337,8 +340,10 @@ export class RaftLoop {
   #tick(ticks: number): void {
     if (this.#phase !== 'running') return
     this.guard(() => {
-      if (!this.#stallGrace.excuses(ticks)) this.node.tickBy(ticks)
-      this.#earlyElection.tick()
+      if (!this.#backoff.excuses(ticks, this.node.basicStatus(), this.appender.writingSinceMs !== undefined)) {
+        if (!this.#stallGrace.excuses(ticks)) this.node.tickBy(ticks)
+        this.#earlyElection.tick()
+      }
       this.#advanceTimeouts(ticks)
       this.idlePace.ticked()
     })

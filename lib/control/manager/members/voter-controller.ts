@@ -98,7 +98,7 @@ export class VoterController {
     const nowMs = this.#deps.clock.now()
     if (this.#due?.change !== change) this.#due = { change, atMs: nowMs, index: sight.commitIndex }
     const demoted = step.type === 'change' ? step.changes.flatMap(({ type, nodeId }) => (type === 'l' ? [nodeId] : [])) : []
-    // A transfer does not need the leader's disk.
+    // A leader whose disk hangs must be able to hand over.
     const spared = step.type === 'hand-over' ? [sight.id] : demoted
     const needed = [...view.voters, ...chosen].filter((id) => !spared.includes(id))
     // A stopping voter may be killed during the wait for further stops, so only a response after that wait counts.

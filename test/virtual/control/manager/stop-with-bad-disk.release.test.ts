@@ -1,48 +1,22 @@
-/** Stops one of three instances while a disk is slow or hangs. Writes must go on, whoever leads. */
+/** Stops or cuts off one of three instances while a disk is slow or hangs. Writes must go on, whoever leads. */
 import t, { type Test } from 'tap'
-import { silentLogger } from '../../../../lib/base/logger.js'
-import { RaftRunner } from '../../../../lib/raft/runner/index.js'
-import { RaftDisk } from '../../../../lib/raft/wal/index.js'
-import { split, TestNode } from '../../../cluster/test-nodes.js'
-import { network } from '../../network.js'
-import { clock, freshDir, pass } from '../../support.js'
+import { split, type TestNode } from '../../../cluster/test-nodes.js'
+import { clock, pass } from '../../support.js'
+import { hangs, nodesWithBadDisks } from './bad-disks.js'
 
 const names = 'abc'
-const hangs = Number.POSITIVE_INFINITY
 
 /** Starts a and b, and much later c, and lets `leader` lead. */
 async function app(t: Test, leader: string, electionTicks = 10) {
-  const [{ append }, { start }] = [RaftDisk.prototype, RaftRunner.prototype]
-  const [disks, runners, syncMsOf] = [[] as RaftDisk[], [] as RaftRunner[], new Map<string, number>()]
-  const repaired = Promise.withResolvers<void>()
-  t.capture(RaftDisk.prototype, 'append', async function (this: RaftDisk, batches: Parameters<typeof append>[0]) {
-    if (!disks.includes(this)) disks.push(this)
-    const syncMs = syncMsOf.get(names.charAt(disks.indexOf(this)))
-    if (syncMs !== undefined) await (syncMs === hangs ? repaired.promise : pass(syncMs))
-    return await append.call(this, batches)
-  })
-  t.capture(RaftRunner.prototype, 'start', function (this: RaftRunner) {
-    runners.push(this)
-    return start.call(this)
-  })
-  const options = { logger: silentLogger, timing: { electionTicks } }
-  const nodes = [...names].map((name) => new TestNode(name, freshDir(t), { network, options }))
+  const { nodes, syncMsOf, raftOf, votersBy } = nodesWithBadDisks(t, names, { timing: { electionTicks } })
   const [a, b, c] = nodes as [TestNode, TestNode, TestNode]
-  t.teardown(() => {
-    syncMsOf.clear()
-    repaired.resolve()
-    return Promise.all(nodes.map((node) => node.stop()))
-  })
-  const statusOf = (name: string) => (runners[names.indexOf(name)] as RaftRunner).status()
   const join = await (await a.start()).invite('manager')
   await b.start({ join })
   await pass(2_200 * electionTicks)
   await c.start({ join })
-  if (leader !== 'a') await runners[0]?.transferLeadership(statusOf(leader).id)
+  if (leader !== 'a') await raftOf('a').transferLeadership(raftOf(leader).status().id)
   await pass(200)
-  const votersBy = (name: string): string =>
-    [...names].filter((each) => statusOf(name).conf.voters.includes(statusOf(each).id)).join('')
-  t.strictSame([statusOf(leader).role, votersBy(leader)], ['leader', 'abc'])
+  t.strictSame([raftOf(leader).status().role, votersBy(leader)], ['leader', 'abc'])
   return { a, b, c, syncMsOf, votersBy }
 }
 
@@ -58,7 +32,7 @@ async function writeDuring({ peer }: TestNode, action: () => Promise<unknown>): 
   return writes
 }
 
-// With syncs below the election timeout, `a` can win an election and become the only voter, which is a known issue.
+// With syncs below the election timeout, `a` can win an election at once and become the only voter, which is a known issue.
 for (const { leader, syncMs } of [
   ...[...'bc'].flatMap((leader) => [1_200, 1_900, 3_000].map((syncMs) => ({ leader, syncMs }))),
   ...[...names].map((leader) => ({ leader, syncMs: hangs })),
@@ -102,3 +76,13 @@ t.test('with a long election timeout, a stopping voter waits until a leader with
   await c.stop()
   t.strictSame([await b.peer.kv.increment('orders'), votersBy('b')], [1, 'b'])
 })
+
+for (const syncMs of [1_500, 2_200, 3_000])
+  t.test(`a younger leader whose disk syncs in ${syncMs} ms hands over while the third voter is cut off`, async (t) => {
+    const { a, b, c, syncMsOf, votersBy } = await app(t, 'c')
+    await pass(11_000)
+    syncMsOf.set('c', syncMs)
+    split([b], [a, c])
+    await pass(30_000)
+    t.strictSame([await a.peer.kv.increment('orders'), votersBy('a')], [1, 'a'])
+  })
