@@ -113,14 +113,17 @@ export async function bootstrapCluster(
   return { managers, workers, nodes }
 }
 
-/** Silently blocks links and datagrams between the two groups. Returns a function that heals the partition. */
-export function split(these: readonly TestNode[], those: readonly TestNode[]): () => void {
+/**
+ * Blocks links and datagrams between the two groups. With `refused`, each takes the other's processes for dead. Returns a function
+ * that heals the partition.
+ */
+export function split(these: readonly TestNode[], those: readonly TestNode[], how: 'silent' | 'refused' = 'silent'): () => void {
   const namesOf = (nodes: readonly TestNode[]): readonly string[] => nodes.flatMap(({ peer }) => [peer.id, peer.address])
   const sides = [
     [these, namesOf(those)],
     [those, namesOf(these)],
   ] as const
-  for (const [side, others] of sides) for (const { faults } of side) for (const name of others) faults.set(name, 'silent')
+  for (const [side, others] of sides) for (const { faults } of side) for (const name of others) faults.set(name, how)
   return () => {
     for (const [side, others] of sides) for (const { faults } of side) for (const name of others) faults.heal(name)
   }

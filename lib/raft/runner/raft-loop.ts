@@ -185,7 +185,11 @@ export class RaftLoop {
       status: () => this.node.basicStatus(),
       campaign: () => this.node.campaign(),
     })
-    this.#backoff = new ElectionBackoff(options.electionTicks)
+    this.#backoff = new ElectionBackoff({
+      electionTicks: options.electionTicks,
+      status: () => this.node.basicStatus(),
+      isWriting: () => this.appender.writingSinceMs !== undefined,
+    })
     this.#stuckDisk = new StuckDisk({
       writeTimeoutMs: 5 * this.electionMs,
       writingSinceMs: () => this.appender.writingSinceMs,
@@ -216,6 +220,7 @@ export class RaftLoop {
     const nowMs = this.options.clock.now()
     this.contacts.recordContact(from, nowMs)
     this.roundTrips.arrived(from, messages, nowMs)
+    this.#backoff.onMessages(messages)
     this.guard(() => {
       this.inbox.take(from, messages)
       if (!messages.some(provesLeadership) || from !== this.node.basicStatus().lead) return
@@ -231,7 +236,7 @@ export class RaftLoop {
   reportUnreachable(id: RaftId, evidence: 'lost' | 'dead' = 'lost'): void {
     if (this.#phase !== 'running') return
     this.guard(() => this.node.reportUnreachable(id))
-    if (evidence === 'dead') this.guard(() => this.#succession.dead(id))
+    if (evidence === 'dead' && !this.#backoff.isWaiting()) this.guard(() => this.#succession.dead(id))
     this.wake()
   }
 
@@ -340,7 +345,7 @@ export class RaftLoop {
   #tick(ticks: number): void {
     if (this.#phase !== 'running') return
     this.guard(() => {
-      if (!this.#backoff.excuses(ticks, this.node.basicStatus(), this.appender.writingSinceMs !== undefined)) {
+      if (!this.#backoff.excuses(ticks)) {
         if (!this.#stallGrace.excuses(ticks)) this.node.tickBy(ticks)
         this.#earlyElection.tick()
       }

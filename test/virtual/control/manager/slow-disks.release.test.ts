@@ -1,5 +1,5 @@
 /**
- * Seeded histories of real managers whose disks are slow, while one at a time stops or is cut off. A slow disk is no failure, so
+ * Seeded histories of real managers whose disks are slow, while one at a time stops, crashes or is cut off. A slow disk is no failure, so
  * writes must resume after each step, and the elections must end. `SKEIN_DISK_SEEDS=FIRST-LAST` chooses other seeds.
  */
 import t, { type Test } from 'tap'
@@ -74,16 +74,19 @@ class History {
     return this.#cluster.nodes.filter((node) => node !== this.#away?.node && !this.#starting.has(node))
   }
 
+  #oftenLeader(): TestNode {
+    const leaders = this.#present.filter(({ name }) => this.#cluster.raftOf(name).status().role === 'leader')
+    return this.#oneOf([...this.#present, ...leaders, ...leaders])
+  }
+
   #changeDisk(): void {
-    const { nodes, raftOf, syncMsOf } = this.#cluster
-    const leaders = this.#present.filter(({ name }) => raftOf(name).status().role === 'leader')
-    const [{ name }, syncMs] = [this.#oneOf([...nodes, ...leaders, ...leaders]), this.#oneOf(syncsMs)]
-    syncMsOf.set(name, syncMs)
+    const [{ name }, syncMs] = [this.#oftenLeader(), this.#oneOf(syncsMs)]
+    this.#cluster.syncMsOf.set(name, syncMs)
     this.#note(`${name} syncs in ${syncMs} ms`)
   }
 
   async #takeOneAway(): Promise<void> {
-    const node = this.#oneOf(this.#present)
+    const node = this.#oftenLeader()
     const others = this.#cluster.nodes.filter((other) => other !== node)
     if (this.#starting.size > 0) return
     if (this.#random() < 0.3) {
@@ -95,8 +98,9 @@ class History {
       }
       this.#away = { node, comeBack: restart }
     } else if (this.#toleratesFailure) {
-      this.#note(`${node.name} is cut off`)
-      this.#away = { node, comeBack: split([node], others) }
+      const how = this.#oneOf(['silent', 'refused'] as const)
+      this.#note(`${node.name} is cut off: ${how}`)
+      this.#away = { node, comeBack: split([node], others, how) }
     }
   }
 
@@ -142,3 +146,21 @@ for (let seed = firstSeed; seed <= lastSeed; seed++)
     // One transfer to an older manager may still be due, and a slow disk can cost it a second term.
     check(history.term <= term + 2, 'the elections have ended')
   })
+
+for (const how of ['silent', 'refused'] as const)
+  for (const [bMs, cMs] of [
+    [3_000, 3_000],
+    [0, 5_000],
+    [5_000, 0],
+  ] as const)
+    t.test(`voters that sync in ${bMs} and ${cMs} ms replace a leader that is ${how}`, async (t) => {
+      const { nodes, syncMsOf } = nodesWithBadDisks(t, 'abc', { managers: 3 })
+      const [a, b, c] = nodes as [TestNode, TestNode, TestNode]
+      const join = await (await a.start()).invite('manager')
+      for (const node of [b, c]) await node.start({ join })
+      await pass(12_000)
+      syncMsOf.set('b', bMs).set('c', cMs)
+      split([a], [b, c], how)
+      await pass(resumesWithinMs)
+      t.equal(await b.peer.kv.increment('orders', 1, { deadlineMs: 20_000 }), 1)
+    })
