@@ -187,6 +187,7 @@ export class RaftLoop {
     })
     this.#backoff = new ElectionBackoff({
       electionTicks: options.electionTicks,
+      random,
       status: () => this.node.basicStatus(),
       isWriting: () => this.appender.writingSinceMs !== undefined,
     })
@@ -220,7 +221,6 @@ export class RaftLoop {
     const nowMs = this.options.clock.now()
     this.contacts.recordContact(from, nowMs)
     this.roundTrips.arrived(from, messages, nowMs)
-    this.#backoff.onMessages(messages)
     this.guard(() => {
       this.inbox.take(from, messages)
       if (!messages.some(provesLeadership) || from !== this.node.basicStatus().lead) return
@@ -326,6 +326,7 @@ export class RaftLoop {
   #softStateChanged(raftState: BasicStatus['raftState']): void {
     this.counts.nowIs(raftState)
     this.#stallGrace.reset()
+    this.#backoff.update()
     if (raftState !== 'StateLeader') {
       this.proposals.failAll('this peer lost its leadership')
       this.outgoing.end()

@@ -1,10 +1,12 @@
-import { type BasicStatus, type Message, NONE } from '../../core/index.js'
+import type { Random } from '../../../base/random.js'
+import { type BasicStatus, NONE } from '../../core/index.js'
 
 /** The longest extra wait, in election timeouts. */
-const extraTimeoutsMax = 8
+const extraTimeoutsMax = 16
 
 export interface ElectionBackoffParts {
   readonly electionTicks: number
+  readonly random: Random
   status(): Pick<BasicStatus, 'term' | 'lead'>
   /** Whether this peer's disk is writing. */
   isWriting(): boolean
@@ -16,14 +18,13 @@ export interface ElectionBackoffParts {
  *
  * - During an election, a peer waits for its own writes.
  * - It cannot see the disks of the others. So from the second term in a row without a leader, it adds a wait that doubles with
- *   each term. A rejected vote ends that wait, because a split vote needs a new term, and not more time.
+ *   each term. Half of the wait is random, so that it also separates candidates that split the vote.
  *
  * The wait applies once in a term. A peer without a quorum only asks for pre-votes, so its term stays and it is not slowed down.
  */
 export class ElectionBackoff {
   readonly #parts: ElectionBackoffParts
   #term: number | undefined
-  #rejectedInTerm = 0
   #leaderlessTerms = 0
   #ticksLeft = 0
 
@@ -31,17 +32,22 @@ export class ElectionBackoff {
     this.#parts = parts
   }
 
-  /** Whether this peer must not begin another campaign yet. */
-  isWaiting(): boolean {
-    const { electionTicks, status, isWriting } = this.#parts
+  /** Call when the leader changes, because a term can be shorter than a tick. */
+  update(): void {
+    const { electionTicks, random, status } = this.#parts
     const { term, lead } = status()
     if (lead !== NONE) this.#leaderlessTerms = 0
     else if (term !== (this.#term ?? term)) {
       const failed = this.#leaderlessTerms++
-      this.#ticksLeft = failed === 0 ? 0 : electionTicks * Math.min(2 ** failed, extraTimeoutsMax)
+      this.#ticksLeft = failed === 0 ? 0 : (0.5 + 0.5 * random()) * electionTicks * Math.min(2 ** failed, extraTimeoutsMax)
     }
     this.#term = term
-    return this.#leaderlessTerms > 0 && (isWriting() || (this.#ticksLeft > 0 && term !== this.#rejectedInTerm))
+  }
+
+  /** Whether this peer must not begin another campaign yet. */
+  isWaiting(): boolean {
+    this.update()
+    return this.#leaderlessTerms > 0 && (this.#parts.isWriting() || this.#ticksLeft > 0)
   }
 
   /** Counts passed ticks, and returns whether the election timers must ignore them. */
@@ -49,9 +55,5 @@ export class ElectionBackoff {
     if (!this.isWaiting()) return false
     if (!this.#parts.isWriting()) this.#ticksLeft -= ticks
     return true
-  }
-
-  onMessages(messages: readonly Pick<Message, 'type' | 'reject' | 'term'>[]): void {
-    for (const { type, reject, term } of messages) if (type === 'MsgVoteResp' && reject) this.#rejectedInTerm = term
   }
 }

@@ -10,7 +10,8 @@ import { clock, pass } from '../../support.js'
 import { nodesWithBadDisks } from './bad-disks.js'
 
 const syncsMs = [0, 0, 300, 700, 1_200, 1_900, 2_200, 3_000]
-const resumesWithinMs = 60_000
+/** The waits between elections are random. Five voters with the slowest disks usually need 25 s, and seldom twice that. */
+const resumesWithinMs = 90_000
 const stepsCount = 8
 
 class History {
@@ -23,7 +24,7 @@ class History {
   constructor(t: Test, seed: number) {
     this.#random = seededRandom(seed)
     const names = this.#oneOf(['abc', 'abc', 'abcd', 'abcde'])
-    const managers = this.#oneOf(['auto', 'auto', 3] as const)
+    const managers = this.#oneOf(['auto', 'auto', 3, 'all'] as const)
     this.#cluster = nodesWithBadDisks(t, names, { managers })
     this.#note(`${names} with managers: ${managers}`)
   }
@@ -148,19 +149,21 @@ for (let seed = firstSeed; seed <= lastSeed; seed++)
   })
 
 for (const how of ['silent', 'refused'] as const)
-  for (const [bMs, cMs] of [
+  for (const followersMs of [
     [3_000, 3_000],
     [0, 5_000],
-    [5_000, 0],
-  ] as const)
-    t.test(`voters that sync in ${bMs} and ${cMs} ms replace a leader that is ${how}`, async (t) => {
-      const { nodes, syncMsOf } = nodesWithBadDisks(t, 'abc', { managers: 3 })
-      const [a, b, c] = nodes as [TestNode, TestNode, TestNode]
-      const join = await (await a.start()).invite('manager')
-      for (const node of [b, c]) await node.start({ join })
+    [3_000, 3_000, 3_000, 3_000],
+    [0, 0, 3_000, 3_000],
+  ])
+    t.test(`voters that sync in ${followersMs.join(', ')} ms replace a leader that is ${how}`, async (t) => {
+      const names = 'abcde'.slice(0, followersMs.length + 1)
+      const { nodes, syncMsOf } = nodesWithBadDisks(t, names, { managers: names.length })
+      const [leader, ...followers] = nodes as [TestNode, TestNode, ...TestNode[]]
+      const join = await (await leader.start()).invite('manager')
+      for (const node of followers) await node.start({ join })
       await pass(12_000)
-      syncMsOf.set('b', bMs).set('c', cMs)
-      split([a], [b, c], how)
+      for (const [at, { name }] of followers.entries()) syncMsOf.set(name, followersMs[at] ?? 0)
+      split([leader], followers, how)
       await pass(resumesWithinMs)
-      t.equal(await b.peer.kv.increment('orders', 1, { deadlineMs: 20_000 }), 1)
+      t.equal(await followers[0].peer.kv.increment('orders', 1, { deadlineMs: 20_000 }), 1)
     })
