@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../base/backoff.js'
 import type { Random } from '../../../base/random.js'
 import { type BasicStatus, NONE } from '../../core/index.js'
 
@@ -39,7 +40,8 @@ export class ElectionBackoff {
     if (lead !== NONE) this.#leaderlessTerms = 0
     else if (term !== (this.#term ?? term)) {
       const failed = this.#leaderlessTerms++
-      this.#ticksLeft = failed === 0 ? 0 : (0.5 + 0.5 * random()) * electionTicks * Math.min(2 ** failed, extraTimeoutsMax)
+      const boundsInTicks = { firstMs: electionTicks, maxMs: extraTimeoutsMax * electionTicks }
+      this.#ticksLeft = failed === 0 ? 0 : backoffMs(failed, boundsInTicks, random)
     }
     this.#term = term
   }

@@ -3,7 +3,7 @@
  * writes must resume after each step, and the elections must end. `SKEIN_DISK_SEEDS=FIRST-LAST` chooses other seeds.
  */
 import t, { type Test } from 'tap'
-import { type Random, randomBelow, seededRandom } from '../../../../lib/base/random.js'
+import { pick, type Random, seededRandom } from '../../../../lib/base/random.js'
 import { isJoint } from '../../../../lib/raft/core/membership.js'
 import { split, type TestNode } from '../../../cluster/test-nodes.js'
 import { clock, pass } from '../../support.js'
@@ -124,7 +124,7 @@ class History {
   }
 
   #oneOf<T>(items: readonly T[]): T {
-    return items[randomBelow(this.#random, items.length)] as T
+    return pick(this.#random, items) as T
   }
 }
 
