@@ -228,8 +228,8 @@ export class TestEngine {
     this.#flags = flags
   }
 
-  /** Starts the engine again after `kill`. */
-  async start(): Promise<void> {
+  /** Starts the engine again after `kill`. @param moreFlags For this start only. */
+  async start(...moreFlags: readonly string[]): Promise<void> {
     const { dir } = this
     const pathFlags = [
       `--data-root=${dir}/data`,
@@ -237,7 +237,7 @@ export class TestEngine {
       `--pidfile=${dir}/pid`,
       `--host=unix://${this.socket}`,
     ]
-    const flags = ['--insecure-registry=10.99.0.0/24', '--exec-opt=native.cgroupdriver=cgroupfs', ...this.#flags]
+    const flags = ['--insecure-registry=10.99.0.0/24', '--exec-opt=native.cgroupdriver=cgroupfs', ...this.#flags, ...moreFlags]
     for (const file of ['pid', 'exec/containerd/containerd.pid']) rmSync(join(dir, file), { force: true })
     this.#process = await serve(this.machine, dir, [chosenDockerd() ?? 'dockerd', ...pathFlags, ...flags], () =>
       this.docker.ping(),

@@ -273,6 +273,15 @@ export class DockerDriver {
     return this.#tracked(this.#prepare(task, signal))
   }
 
+  /** With `live-restore`, a container and its ports can outlast both the engine and the task. */
+  async stopLeftovers(task: Pick<Assigned, 'id' | 'spec'>, signal: AbortSignal): Promise<void> {
+    try {
+      await abortable(this.#tracked(this.#sweeper.stopRunning()), signal, 'prepare')
+    } catch (cause) {
+      throw await this.#rejection(task, cause, signal)
+    }
+  }
+
   /** Applies the leader's list of the containers to retain. */
   retain(update: RetentionUpdate, type: 'complete' | 'incremental'): void {
     if (this.retained.retain(update, type)) void this.#tracked(this.#sweeper.sweep())
@@ -363,18 +372,19 @@ export class DockerDriver {
       return unit
     } catch (cause) {
       await this.#release(task, made.id)
-      if (!signal.aborted) this.#failed()
-      const isGone = !signal.aborted && (await this.#engine.isGone(cause))
-      const reason = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
-      throw new SkeinError(
-        'ERR_SKEIN_TASK_REJECTED',
-        task.spec.namespace === undefined ? reason : withoutScopes(reason),
-        { task: task.id },
-        { cause },
-      )
+      throw await this.#rejection(task, cause, signal)
     } finally {
       for (const data of task.secrets.values()) data.fill(0)
     }
+  }
+
+  /** A task that is rejected because the engine is lost gets a replacement, whatever its restart policy. */
+  async #rejection({ id, spec }: Pick<Assigned, 'id' | 'spec'>, cause: unknown, signal: AbortSignal): Promise<SkeinError> {
+    if (!signal.aborted) this.#failed()
+    const isGone = !signal.aborted && (await this.#engine.isGone(cause))
+    const reason = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
+    const message = spec.namespace === undefined ? reason : withoutScopes(reason)
+    return new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task: id }, { cause })
   }
 
   /** Creates all that the container needs, and the container unless the slot has one. Resolves with the image's health check. */

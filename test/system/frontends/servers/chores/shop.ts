@@ -33,14 +33,20 @@ const dockerfile = (name: string) => `FROM scratch\nCOPY busybox /\nCOPY cgi-bin
 
 /** Only some services have `restart` or a health check, as in most people's files. No image is shared, so none protects another. */
 function stackFile(mode: Mode): string {
-  const command = ['/busybox', 'sh', '-c', 'trap "exit 0" TERM; /busybox httpd -f -h /www & wait']
-  const common = { command, deploy: { update_config: { monitor: '1s' } } }
+  const serve = (onStop: string) => ['/busybox', 'sh', '-c', `trap "${onStop}" TERM; /busybox httpd -f -h /www & wait`]
+  const common = { command: serve('exit 0'), deploy: { update_config: { monitor: '1s' } } }
   const healthcheck = { test: ['CMD', '/busybox', 'true'], interval: '3s' }
   const database = (name: string) => ({ ...common, volumes: [`${name}:/named`], secrets: ['password'] })
   return JSON.stringify({
     name: mode,
     services: {
-      web: { ...common, image: `${registry}/${mode}-web:1`, ports: [`${ports[mode]}:80`] },
+      // Like a real app, it keeps its port for a moment after the stop signal.
+      web: {
+        ...common,
+        command: serve('/busybox sleep 2; exit 0'),
+        image: `${registry}/${mode}-web:1`,
+        ports: [`${ports[mode]}:80`],
+      },
       pulled: { ...database('pulled'), image: `${registry}/${mode}-pulled:1`, restart: 'always', healthcheck },
       built: { ...database('built'), build: './built', restart: 'unless-stopped' },
       loaded: { ...database('loaded'), image: `${mode}-loaded:1` },

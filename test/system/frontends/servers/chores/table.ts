@@ -33,7 +33,10 @@ const one = (service: string) => `$(docker ps -q --filter 'name=^compose_${servi
 const install = (...names: string[]) =>
   `apt-get install -y --reinstall --no-install-recommends $(ls /opt/packages/*.deb | grep -E '/(${names.join('|')})_')`
 const installTools = `[ -e /usr/sbin/nft ] || NEEDRESTART_SUSPEND=1 dpkg -i $(ls /opt/packages/*.deb | grep -vE '/(libc6|docker.io|containerd)_')`
-const liveRestore = (isOn: boolean) => `echo '{ "live-restore": ${isOn} }' >/etc/docker/daemon.json; systemctl reload docker`
+const liveRestore = (isOn: boolean) => `echo '{ "live-restore": ${isOn} }' >/etc/docker/daemon.json; systemctl reload docker
+  until docker info | grep 'Live Restore Enabled: ${isOn}'; do sleep .1; done`
+/** needrestart can die while it notifies a user's session, such as that of the last `skein` command. */
+const withoutNotices = `echo '$nrconf{sendnotify} = 0;' >/etc/needrestart/conf.d/quiet.conf`
 const lostRules = /rules|firewall/i
 const nativeRule = (rule: string) => ({
   does: `${installTools}; nft add rule ip filter FORWARD iifname vpn0 ${rule}; docker kill ${one('pulled')}`,
@@ -99,8 +102,14 @@ export const chores = {
     { name: 'systemctl restart docker', does: 'systemctl restart docker' },
     { name: 'systemctl restart containerd', does: 'systemctl restart containerd' },
     {
+      // skein has not noticed the setting yet, so it gives the tasks up. The engine returns with their containers.
+      name: 'a slow restart of docker, right after live-restore was enabled',
+      does: `${liveRestore(true)}; systemctl stop docker.socket docker; sleep 8; systemctl start docker`,
+      undo: liveRestore(false),
+    },
+    {
       name: 'systemctl restart docker, with live-restore',
-      does: `${liveRestore(true)}; until docker info | grep 'Live Restore Enabled: true'; do sleep .1; done; systemctl restart docker`,
+      does: `${liveRestore(true)}; systemctl restart docker`,
       undo: liveRestore(false),
     },
     { name: "an update of Docker's packages", does: `${install('docker.io', 'containerd')}; systemctl restart docker` },
@@ -143,7 +152,7 @@ export const chores = {
     { name: 'a changed host name', does: 'hostname shop', undo: 'hostname h1' },
     {
       name: 'an update of libc, then needrestart',
-      does: `${installTools}; NEEDRESTART_SUSPEND=1 ${install('libc6')}; needrestart -r a`,
+      does: `${installTools}; NEEDRESTART_SUSPEND=1 ${install('libc6')}; ${withoutNotices}; needrestart -r a`,
     },
     { name: 'a kernel upgrade', skip: "the servers share this machine's kernel" },
     { name: 'a step of the clock', skip: "the servers share this machine's clock" },
