@@ -64,7 +64,7 @@ const onEachEngine = [
   'system/features/volumes/restore-kills/all-source',
   'system/features/volumes/restore-kills/all-target',
   'system/runtime/drivers/docker/firewall',
-  'system/runtime/drivers/docker/leftover-ports',
+  'system/runtime/drivers/docker/leftover-containers',
   'system/runtime/drivers/docker/outside-events',
   'system/runtime/routed/faults',
 ]

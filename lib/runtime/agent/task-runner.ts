@@ -11,7 +11,7 @@ import { unreachable } from '../../base/assert.js'
 import { abortable } from '../../base/async/abort.js'
 import { backoffMs } from '../../base/backoff.js'
 import { copyInput } from '../../base/copy.js'
-import { isSkeinError, messageOf } from '../../base/errors.js'
+import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
@@ -326,7 +326,8 @@ export class TaskRunner {
       const genericIds = task.spec.reserve.generic && (await this.#options.generic.claim(task, signal))
       if (genericIds !== undefined) this.#task = { ...this.#task, genericIds }
       const { traffic } = this.#options
-      const ownPorts = task.spec.ports && (await this.#reservePorts(driver, signal))
+      if (task.spec.ports !== undefined) await driver.awaitPredecessors?.(task, signal)
+      const ownPorts = task.spec.ports && (await traffic?.reserve(task, signal))
       if (ownPorts !== undefined) this.#task = { ...this.#task, ownPorts }
       const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
@@ -345,18 +346,6 @@ export class TaskRunner {
       if (!signal.aborted) return refused(error)
       void work?.then((unit) => (unit === this.unit ? undefined : unit.remove())).catch(() => {})
       return undefined
-    }
-  }
-
-  /** The port's owner may be the leftover of an ended task. That is no reason to reject this task, which may never be restarted. */
-  async #reservePorts(driver: MinimalDriver, signal: AbortSignal): Promise<readonly number[] | undefined> {
-    const { task, traffic } = this.#options
-    try {
-      return await traffic?.reserve(task, signal)
-    } catch (error) {
-      if (driver.stopLeftovers === undefined || !isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE')) throw error
-      await driver.stopLeftovers(task, signal)
-      return await traffic?.reserve(task, signal)
     }
   }
 

@@ -70,10 +70,10 @@ export interface RuntimeDriver {
   /** The generic resources of the container that this task would start again. @internal */
   retainedIds?(task: Pick<Assigned, 'id' | 'service' | 'isHeld'>): Assigned['genericIds']
   /**
-   * Stops whatever still runs although its task has ended. Called when this task finds one of its ports taken.
+   * Waits until nothing that an ended task of this service has left is in this task's way. Called before its ports are checked.
    * @internal
    */
-  stopLeftovers?(task: Pick<Assigned, 'id' | 'spec'>, signal: AbortSignal): Promise<void>
+  awaitPredecessors?(task: Pick<Assigned, 'id' | 'service' | 'spec'>, signal: AbortSignal): Promise<void>
   /**
    * Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. If peers share the driver,
    * their calls wait until the last of them stops.

@@ -52,7 +52,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
     kept: () => attached().kept(),
     retain: (update, type) => attached().retain(update, type),
     retainedIds: (task) => attached().retained.ledger.candidateFor(task)?.genericIds,
-    stopLeftovers: (task, signal) => attached().stopLeftovers(task, signal),
+    awaitPredecessors: (task, signal) => attached().awaitPredecessors(task, signal),
     async close() {
       isAttached = false
       await store.close()

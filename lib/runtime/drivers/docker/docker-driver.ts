@@ -55,7 +55,7 @@ import { RetainedContainers } from './reuse/retained-containers.js'
 import type { ContainerEndReason } from './reuse/rules.js'
 import { createFolders, reconnectNetworks } from './reuse/stopped-container.js'
 import { SentFiles } from './sent-files.js'
-import { TaskData } from './task-data.js'
+import { type Successor, TaskData } from './task-data.js'
 import { removeContainer } from './volume-mounts.js'
 
 /** More requests at once only queue inside the engine, where they run into their deadlines. Fewer leave processors idle. */
@@ -273,10 +273,9 @@ export class DockerDriver {
     return this.#tracked(this.#prepare(task, signal))
   }
 
-  /** With `live-restore`, a container and its ports can outlast both the engine and the task. */
-  async stopLeftovers(task: Pick<Assigned, 'id' | 'spec'>, signal: AbortSignal): Promise<void> {
+  async awaitPredecessors(task: Successor, signal: AbortSignal): Promise<void> {
     try {
-      await abortable(this.#tracked(this.#sweeper.stopRunning()), signal, 'prepare')
+      await this.#awaitPredecessors(task, signal)
     } catch (cause) {
       throw await this.#rejection(task, cause, signal)
     }
@@ -379,7 +378,7 @@ export class DockerDriver {
   }
 
   /** A task that is rejected because the engine is lost gets a replacement, whatever its restart policy. */
-  async #rejection({ id, spec }: Pick<Assigned, 'id' | 'spec'>, cause: unknown, signal: AbortSignal): Promise<SkeinError> {
+  async #rejection({ id, spec }: Successor, cause: unknown, signal: AbortSignal): Promise<SkeinError> {
     if (!signal.aborted) this.#failed()
     const isGone = !signal.aborted && (await this.#engine.isGone(cause))
     const reason = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
@@ -520,12 +519,7 @@ export class DockerDriver {
         await this.#claim(task, made, signal)
         if (watched !== id()) await this.disk.watch(task, id(), 'new', unit)
         watched = undefined
-        await abortable(
-          this.retained.stopUnclaimed(({ service }) => service === task.service),
-          signal,
-          'start',
-        )
-        await this.data.awaitPredecessors(task, signal)
+        await this.#awaitPredecessors(task, signal)
         await this.#uploadedFiles.beforeStart(task, id(), signal)
         await this.#networks.bridges.beforeStart(task, signal)
         await this.retained.beforeStart(task, made.plan?.networks ?? [])
@@ -542,6 +536,13 @@ export class DockerDriver {
       },
     })
     return unit
+  }
+
+  /** A container can run without its task: after `docker start`, or if it has outlasted the engine under `live-restore`. */
+  async #awaitPredecessors(task: Successor, signal: AbortSignal): Promise<void> {
+    const stopped = this.retained.stopUnclaimed(({ service }) => service === task.service)
+    await abortable(stopped, signal, 'start')
+    await this.data.awaitPredecessors(task, signal)
   }
 
   async #release(task: Assigned, container: string | undefined, ending?: ContainerEndReason): Promise<void> {

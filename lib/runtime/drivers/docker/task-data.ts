@@ -15,6 +15,7 @@ import { isSystemPath } from '../../../model/data/storage-locations.js'
 import type { Admission } from '../../../model/data/volume.js'
 import { imagePathsOf, isOnNodeDisk } from '../../../model/data/volume.js'
 import { scopedOf } from '../../../model/tenants/scope.js'
+import { claimsOfTask, hasOwnAddress } from '../../../model/traffic/port.js'
 import type { Assigned } from '../driver.js'
 import type { FoundVolume } from '../engine-slots.js'
 import type { EngineStoreHost } from '../engine-store.js'
@@ -49,6 +50,8 @@ export interface TaskDataParts {
 /** Exponential backoff between admission requests. A higher maximum delays the start once the obstacle is fixed. */
 const retryBackoff = { firstMs: 250, maxMs: 2_000 }
 const predecessorPollMs = 250
+
+export type Successor = Pick<Assigned, 'id' | 'service' | 'spec'>
 
 export class TaskData {
   readonly #parts: TaskDataParts
@@ -131,10 +134,10 @@ export class TaskData {
     return await findSlotVolumes(engine, host().cluster, slot, (container) => this.#taskOf(container), signal)
   }
 
-  /** Waits until no container runs with the task's image volumes, and no leftover of its service still writes. */
-  async awaitPredecessors(task: Assigned, signal: AbortSignal): Promise<void> {
+  /** Waits until no container runs with the task's image volumes, and no leftover of its service may have its files or ports. */
+  async awaitPredecessors(task: Successor, signal: AbortSignal): Promise<void> {
     const attached = this.#attached.get(task.id) ?? []
-    if (attached.length === 0 && !task.spec.mounts?.some(mayBeBound)) return
+    if (attached.length === 0 && !mayCollideWithLeftover(task.spec)) return
     const isInTheWay = (container: Dockerode.ContainerInfo): boolean =>
       attached.some(({ source }) => isMountedIn([container], source)) ||
       (this.#isLeftover(container) && container.Labels[dockerLabels.service] === task.service)
@@ -227,6 +230,12 @@ export class TaskData {
   #taskOf({ Names, Labels }: Pick<Dockerode.ContainerInfo, 'Names' | 'Labels'>): string {
     return this.#parts.lastTaskOf(Names[0]?.slice(1) ?? '') ?? Labels?.[dockerLabels.task] ?? ''
   }
+}
+
+/** Other tasks start beside a leftover, because its grace period may be long. */
+function mayCollideWithLeftover(spec: Assigned['spec']): boolean {
+  const isExclusive = (mount: Mount): boolean => mayBeBound(mount) || (mount.type === 'bind' && mount.readOnly !== true)
+  return !hasOwnAddress(spec) || claimsOfTask(spec).length > 0 || spec.mounts?.some(isExclusive) === true
 }
 
 /** Whether the mount may have a binding: the cluster's record of which node has its data. */

@@ -6,13 +6,12 @@
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../../../base/errors.js'
 import type { Logger } from '../../../../base/logger.js'
-import type { Engine } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 import type { EngineWatch } from '../engine-watch.js'
 import { dockerLabels } from '../labels.js'
 import type { TaskNetworks } from '../network/task-networks.js'
 import type { PayloadFiles } from '../payload-files.js'
 import type { RetainedContainers } from '../reuse/retained-containers.js'
-import { ensureStopped } from '../reuse/stopped-container.js'
 import type { SentFiles } from '../sent-files.js'
 import type { EndedLogs } from './ended-logs.js'
 
@@ -23,7 +22,7 @@ export interface SweeperDeps {
   readonly wanted: ReadonlySet<string>
   readonly files: Pick<PayloadFiles, 'keepOnly'>
   readonly uploadedFiles: Pick<SentFiles, 'sweep'>
-  readonly retained: Pick<RetainedContainers, 'listOthers' | 'stopUnclaimed' | 'sweep'>
+  readonly retained: Pick<RetainedContainers, 'listOthers' | 'sweep'>
   readonly bridges: Pick<TaskNetworks['bridges'], 'prune'>
   readonly logs: Pick<EndedLogs, 'copy'>
   /** Removes a stopped container, and releases its task's data. */
@@ -53,7 +52,7 @@ export class Sweeper {
     try {
       await files.keepOnly(wanted).catch(later)
       if (watch.info === undefined) return later(watch.status.trouble)
-      const left = await this.#leftovers()
+      const left = (await retained.listOthers()).filter(({ Labels }) => !wanted.has(Labels[dockerLabels.task] ?? ''))
       await Promise.all([retained.sweep().catch(later), ...left.map((container) => this.#removeLeftover(container).catch(later))])
       await bridges.prune()
       await uploadedFiles.sweep()
@@ -62,25 +61,11 @@ export class Sweeper {
     }
   }
 
-  /** Resolves once no container runs without a task, also if a sweep is stopping it. Rejects if the engine fails. */
-  async stopRunning(): Promise<void> {
-    const left = await this.#leftovers()
-    await Promise.all([this.#deps.retained.stopUnclaimed(), ...left.map((container) => this.#stop(container))])
-  }
-
-  async #leftovers(): Promise<readonly Dockerode.ContainerInfo[]> {
-    const { retained, wanted } = this.#deps
-    return (await retained.listOthers()).filter(({ Labels }) => !wanted.has(Labels[dockerLabels.task] ?? ''))
-  }
-
-  async #stop({ Id, State }: Dockerode.ContainerInfo): Promise<void> {
-    if (State === 'running') await ensureStopped(this.#deps.engine, Id)
-  }
-
-  async #removeLeftover(container: Dockerode.ContainerInfo): Promise<void> {
-    await this.#stop(container)
-    const task = container.Labels[dockerLabels.task] ?? ''
+  /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
+  async #removeLeftover({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
+    if (State === 'running') await this.#deps.engine.call('POST', `/containers/${Id}/stop`).catch(ignoreStatuses(404))
+    const task = Labels[dockerLabels.task] ?? ''
     await this.#deps.logs.copy(task)
-    await this.#deps.dispose(container.Id, task)
+    await this.#deps.dispose(Id, task)
   }
 }
