@@ -234,8 +234,7 @@ export class TaskData {
 
 /** Other tasks start beside a leftover, because its grace period may be long. */
 function mayCollideWithLeftover(spec: Assigned['spec']): boolean {
-  const isExclusive = (mount: Mount): boolean => mayBeBound(mount) || (mount.type === 'bind' && mount.readOnly !== true)
-  return !hasOwnAddress(spec) || claimsOfTask(spec).length > 0 || spec.mounts?.some(isExclusive) === true
+  return !hasOwnAddress(spec) || claimsOfTask(spec).length > 0 || spec.mounts?.some(mayHoldData) === true
 }
 
 /** Whether the mount may have a binding: the cluster's record of which node has its data. */

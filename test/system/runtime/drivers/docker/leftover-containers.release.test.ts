@@ -36,7 +36,8 @@ t.test('a replacement waits for a container that has outlasted its task, if they
     specOf('undeclared', 8083, onHost),
     specOf('writer', 80, { mounts: [{ type: 'bind', source: lab.dir(), target: '/data' }] }),
   ]
-  const specs = [...colliding, specOf('stateless', 80, { stopGraceMs: 600_000 })]
+  const device = { type: 'bind', source: '/dev/null', target: '/sink' } as const
+  const specs = [...colliding, specOf('stateless', 80, { stopGraceMs: 600_000, mounts: [device] })]
   for (const spec of specs) await peer.services.create(spec, { wait: true })
   const old = await engine.docker.listContainers()
   // The peer does not expect `live-restore`, so it gives the tasks up after seconds instead of minutes.
