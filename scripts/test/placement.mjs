@@ -89,6 +89,8 @@ const solitary = [
   // It saves 20 MB within the time limits of a stop, and other files' installations can slow the disk down.
   'repo/examples/rooms-stop',
   'system/drill',
+  // Sixteen containers must each be drained within the two seconds that Docker allows.
+  'system/features/stacks/mode/slow-readers',
   'system/features/stacks/swarm',
   // It builds the manual's site in the same folder as system/docs/docs-site.
   'system/features/web/firefox',
