@@ -84,6 +84,10 @@ const onEachNode = ['virtual/callbacks/cases', 'cluster/runtime/ingress/http2', 
 
 /** These files check times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
 const solitary = [
+  // They allow stalls of a second. On busy processors, one garbage collection of their full heaps takes longer.
+  'cluster/control/manager/full-heap/large-jobs',
+  'cluster/control/manager/full-heap/large-others',
+  'cluster/control/manager/full-heap/large-single',
   'cluster/peer/app-deploys/processes',
   'cluster/peer/app-deploys/sizes',
   // It saves 20 MB within the time limits of a stop, and other files' installations can slow the disk down.
